@@ -20,10 +20,12 @@ while [ "$1" != --json ]; do shift; done
 echo '{json.dumps({"line": "run", "broker": {"name": "apus", "loops": 4}})}
 {json.dumps(END)}' > "$2"
 """
-# In the short runs, Apus holds 1,000/s and its peers 800/s. For a minute, each holds the rate in NAME.holds.
+# In the short runs, Apus holds 1,000/s and its peers 800/s, but mosquitto only 400/s with TCP_NODELAY.
+# For a minute, each holds the rate in NAME.holds.
 CAPACITY_STUB = f"""#!/bin/sh
 name=${{4%%:*}} folder=$(dirname "$0") short=800 passed=true
 [ "$name" = apus ] && short=1000
+case "$4" in *nodelay=true) short=400 name=worse ;; *nodelay=false) ;; mosquitto*) exit 1 ;; esac
 case "$*" in *--capacity*) ;; *)
     [ -n "$RATE" ] && echo "$RATE" >> "$folder/$name.tried"
     [ "${{RATE:=0}}" -le "$(cat "$folder/$name.holds")" ] || passed=false
@@ -75,7 +77,7 @@ class BenchTargetsTests(unittest.TestCase):
         self.expect("--no-run", 0)
         return self.page()
 
-    def descend(self, apus: int, mosquitto: int, status: int) -> list[list[str]]:
+    def search(self, apus: int, mosquitto: int, status: int) -> list[list[str]]:
         """Measures the capacity of brokers that hold these rates. Returns the rates that each was tried at."""
         self.write(".build/release/apus-perf", CAPACITY_STUB)
         for name, rate in {"apus": apus, "mosquitto": mosquitto, "flashmq": 1000}.items():
@@ -83,14 +85,14 @@ class BenchTargetsTests(unittest.TestCase):
         self.expect("--only capacity --mosquitto /bin/true --flashmq /bin/true", status)
         return [(self.root / f".build/release/{name}.tried").read_text().split() for name in ("apus", "mosquitto")]
 
-    def test_all_brokers_descend_the_same_rates_until_one_holds(self) -> None:
-        apus, mosquitto = self.descend(apus=600, mosquitto=750, status=0)
+    def test_each_broker_descends_or_climbs_the_same_rates_from_its_short_result(self) -> None:
+        apus, mosquitto = self.search(apus=600, mosquitto=850, status=0)
         self.assertEqual(apus, ["1000", "900", "810", "729", "656", "590"])
-        self.assertEqual(mosquitto, apus[:4])
-        self.assertIn("| 590 | 729 |", self.page("README.md"))
+        self.assertEqual(mosquitto, ["729", "810", "900"])
+        self.assertIn("| 590 | 810 | 1,000 |", self.page("README.md"))
 
     def test_a_broker_that_holds_no_rate_is_below_the_lowest_that_was_tried(self) -> None:
-        _, mosquitto = self.descend(apus=1000, mosquitto=0, status=1)
+        _, mosquitto = self.search(apus=1000, mosquitto=0, status=1)
         self.assertIn(f"| mosquitto | below {mosquitto[-1]} | – |", self.page())
 
     def test_a_capacity_without_a_tried_rate_is_not_called_failed(self) -> None:

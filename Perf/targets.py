@@ -168,16 +168,19 @@ def measure_rounds(row: rows.Row, options: argparse.Namespace, results: Results,
 
 
 def measure_capacity(row: rows.Row, options: argparse.Namespace, results: Results, log: pathlib.Path) -> bool:
-    runs, known = log.with_suffix(".jsonl"), brokers(row, options)
+    runs = log.with_suffix(".jsonl")
+    # Without a setting, apus-perf would choose mosquitto's anew before each run, with two more runs.
+    settings = {name: [f"{broker},nodelay=true", f"{broker},nodelay=false"] if name == rows.MOSQUITTO else [broker]
+                for name, broker in brokers(row, options).items()}
 
-    def compare(name: str, scenario: Sequence[str], variables: Mapping[str, str]) -> str:
+    def compare(broker: str, scenario: Sequence[str], variables: Mapping[str, str]) -> str:
         runs.write_text("")
-        words = [*comparison(row, options, [known[name]]), "--rounds", "1",
+        words = [*comparison(row, options, [broker]), "--rounds", "1",
                  "--json", str(runs), "--", *scenario, "--tls-group", rows.TLS_GROUP]
         execute(words, log, ROW_SECONDS_MAX + row.seconds, variables)
         return runs.read_text()
 
-    results.runs[row.name], results.lowest_failed = capacity.measure(compare, list(known), row, options.quick)
+    results.runs[row.name], results.lowest_failed = capacity.measure(compare, settings, row, options.quick)
     return all(results.runs[row.name].values())
 
 
