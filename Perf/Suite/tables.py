@@ -5,7 +5,7 @@ import statistics
 from collections.abc import Iterable
 
 from .results import DEFAULT_LOOPS, Results
-from .rows import APUS, CAPACITY, LASTING, PEERS, ROWS, Row, Target
+from .rows import APUS, CAPACITY, COMMANDS, LASTING, PEERS, ROWS, Row, Target
 
 TITLES = {
     "rate": "Deliveries/s", "cpu": "CPU", "p50": "p50", "p99": "p99", "delay": "Send delay", "bytes": "Bytes",
@@ -34,6 +34,8 @@ HEADLINE = [
     ("real-1n-3000", "cpu", "**CPU** per message: 3,000 TLS devices, 3,000/s, a quick backend"),
     ("real-1n-3000", "p50", "**Latency,** median, of those messages"),
     ("slow-backend", "cpu", "**CPU** per message, with a backend that takes 20 ms"),
+    ("slow-backend", "p50", "**Latency,** median, of those messages"),
+    (COMMANDS, "cpu", "**CPU** per command to one of those devices"),
     ("real-3n-3000", "cpu", "**CPU** per message on three nodes, with a quick backend"),
     ("stored-1n", "rate", "**Saturation:** messages per second from 20 publishers without TLS"),
     ("idle-tls", "bytes", "**Memory:** bytes for an idle TLS connection with a clean session"),
