@@ -52,7 +52,7 @@ run: _first-build-notice deps ## build and start a broker on loopback [ARGS="--f
 # The underscore keeps this target out of the interface that `make interface` records.
 _first-build-notice:
 	@[ -n "$(PREBUILT)" ] || [ -e .build/release/apus ] || \
-		echo 'The first build takes five to ten minutes on two cores. Later runs compile only what has changed.'
+		echo 'The first build takes about ten minutes on two cores. Later runs compile only what has changed.'
 
 build: deps ## build .build/release/apus and .build/release/apus-perf [DEBUG_INFO=dwarf]
 	$(call build,apus)
