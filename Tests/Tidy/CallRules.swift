@@ -66,7 +66,7 @@ enum CallRules {
 
     private static let versions = [
         "rollingUpgrades", "isolation", "budgets", "definitions", "retention", "fingerprints",
-        "backlogs", "purges",
+        "backlogs", "purges", "confinement",
     ].flatMap { name in
         [">=", "<", ">", "<="].map {
             Ban(

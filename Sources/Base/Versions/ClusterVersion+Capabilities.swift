@@ -36,6 +36,11 @@ extension ClusterVersion {
     @inlinable package var reportsTopicMetrics: Bool { self >= .purges }
     /// A `WithdrawCommand` removes queued messages.
     @inlinable package var withdrawsMessages: Bool { self >= .purges }
+
+    // MARK: Version 10
+
+    /// A resumed session moves its subscriptions to the mount point of its new connection.
+    @inlinable package var movesMountPoints: Bool { self >= .confinement }
 }
 
 extension ClusterVersion {

@@ -29,6 +29,8 @@ package struct ClusterVersion: RawRepresentable, Hashable, Comparable, Sendable 
     @inlinable package static var backlogs: Self { Self(rawValue: 8) }
     /// Release 0.11.0. `ClusterVersion+Capabilities.swift` lists what it permits.
     @inlinable package static var purges: Self { Self(rawValue: 9) }
+    /// Release 0.12.0. `ClusterVersion+Capabilities.swift` lists what it permits.
+    @inlinable package static var confinement: Self { Self(rawValue: 10) }
 
     @inlinable
     package static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }

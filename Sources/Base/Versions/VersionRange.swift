@@ -1,7 +1,7 @@
 /// The cluster versions in which a node can work, from `oldest` through `newest`.
 package struct VersionRange: Equatable, Sendable, WireRecord {
     /// The versions that this release sends and serves. It opens the data of all earlier ones.
-    package static let supported = VersionRange(oldest: .backlogs, newest: .purges)
+    package static let supported = VersionRange(oldest: .backlogs, newest: .confinement)
 
     package var oldest: ClusterVersion
     package var newest: ClusterVersion
