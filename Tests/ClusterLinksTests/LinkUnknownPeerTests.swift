@@ -99,9 +99,9 @@ struct LinkUnknownPeerTests {
         let rig = try rig(.epoll)
         let supported = VersionRange.supported
         var hello = LinkHello(identity(), to: NodeID(1))
-        hello.versions = VersionRange(oldest: .fingerprints, newest: .backlogs)
-        #expect(supported.conflict(with: hello.versions).contains("finalize with 0.10.0"))
-        for (active, verdict) in [(.fingerprints, .version), (supported.oldest, .welcome)]
+        hello.versions = VersionRange(oldest: .backlogs, newest: .purges)
+        #expect(supported.conflict(with: hello.versions).contains("finalize with 0.11.0"))
+        for (active, verdict) in [(.backlogs, .version), (supported.oldest, .welcome)]
             as [(ClusterVersion, LinkVerdict)]
         {
             for handler in rig.nodes[0].handlers { handler.links.require(active) }

@@ -65,7 +65,7 @@ struct PurgeTests {
     func version() throws {
         var client = TestClient("backend")
         try client.connect(host)
-        host.version = VersionRange.supported.oldest
+        host.version = .backlogs
         #expect(purge(host, through: .max) == nil)
         #expect(host.machine.storedSessions == 1)
     }

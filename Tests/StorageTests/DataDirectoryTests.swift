@@ -66,7 +66,7 @@ struct DataDirectoryTests {
         _ = try Self.open(path)
         try directory.write("apus data 1\n", to: "data/format")
         #expect(try Self.open(path).identity.node == NodeID(5))
-        #expect(try String(contentsOfFile: path + "/format", encoding: .utf8) == "apus data 8\n")
+        #expect(try String(contentsOfFile: path + "/format", encoding: .utf8) == "apus data 9\n")
     }
 
     @Test("data from a later release, corrupt data and unrelated files are rejected")

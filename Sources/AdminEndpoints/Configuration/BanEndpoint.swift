@@ -63,7 +63,6 @@ enum BanEndpoint {
         if ban.tenant != nil, body.locked != false {
             ban.isLocked = request.writesLocked
         }
-        try await requireVersion(for: [ban], request)
         let applied = try await request.put(ban, subject)
         var view = BanBody(ban, applied.revision)
         if let name = body.client ?? body.user, name.contains(where: "*,".contains) {
@@ -93,7 +92,7 @@ enum BanEndpoint {
         try Problem.checkImportSize("bans", items.count)
         let locks = request.writesLocked
         let stored = request.configurationStore.snapshot
-        var (bans, batch, unchanged) = ([StoredBan](), [StoredChange](), 0)
+        var (batch, unchanged) = ([StoredChange](), 0)
         for (index, item) in items.enumerated() {
             do throws(Problem) {
                 let tenant = item.tenant == nil ? standard : try request.tenant(named: item.tenant)
@@ -102,28 +101,16 @@ enum BanEndpoint {
                 ban.isLocked = locks && tenant != nil && item.locked != false
                 guard ban.until > now else { continue }
                 batch.append(try .checkedPut(ban))
-                bans.append(ban)
                 if stored.ban(ban.target, in: tenant)?.record.value == ban.value { unchanged += 1 }
             } catch {
                 throw error.about("bans", index)
             }
         }
         request.audit.describe("\(batch.count) bans")
-        try await requireVersion(for: bans, request)
         var summary = try await request.importBatch(batch)
         summary.skipped = items.count - batch.count
         summary.unchanged = unchanged.nonZero
         return .json(summary)
-    }
-
-    /// Refuses bans that 0.10.0 would misread.
-    private static func requireVersion(for bans: [StoredBan], _ request: AdminRequest)
-        async throws(Problem)
-    {
-        guard bans.contains(where: { $0.refusal(in: .backlogs) != nil }) else { return }
-        let version = try await request.client.activeVersion()
-        guard let refusal = bans.lazy.compactMap({ $0.refusal(in: version) }).first else { return }
-        throw Problem(.conflict, "upgradeIncomplete", refusal)
     }
 }
 

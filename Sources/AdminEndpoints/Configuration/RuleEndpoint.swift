@@ -62,7 +62,7 @@ enum RuleEndpoint {
         let (caller, inspector) = (request.caller, request.inspector)
         let old = try request.storedConfiguration().rules(of: tenant)?.record
         let keepsIneffective = body.keepIneffective == true
-        let (put, warnings, comparesNames) = try await SlowWork.run(for: caller) {
+        let (put, warnings) = try await SlowWork.run(for: caller) {
             [rules] () throws(Problem) in
             let table = try checkedTable(rules, caller)
             if !keepsIneffective, let problem = misplacedDenial(in: table, replacing: old) {
@@ -70,13 +70,7 @@ enum RuleEndpoint {
             }
             let warnings = inspector.warnings(
                 about: table, of: tenant, seesCluster: caller.tenant == nil)
-            return (
-                try StoredChange.checkedPut(rules, if: condition), warnings,
-                table.rules.contains(where: \.isClientUser)
-            )
-        }
-        if comparesNames {
-            try await request.requireVersion(\.identifiesCertificates, for: "rules with client=%u")
+            return (try StoredChange.checkedPut(rules, if: condition), warnings)
         }
         request.audit.describe("\(body.text.utf8.count) bytes of rules for \(tenant.owner)")
         guard let applied = try await request.change([put]) else {

@@ -115,10 +115,6 @@ enum UserEndpoint {
             _ = try await request.delete(key, subject)
             return request.deleted(sessions: nil)
         }
-        guard try await request.client.activeVersion().recordsPurges else {
-            _ = try await request.delete(key, subject)
-            return request.deleted(sessions: try await endSessions(of: name, in: tenant, request))
-        }
         let purge = StoredPurge(tenant: tenant, user: name)
         let (stored, condition) = (
             try await request.currentConfiguration(), try request.condition(on: key, purge.key)
@@ -130,38 +126,6 @@ enum UserEndpoint {
         }
         let applied = try await request.delete(key, subject, with: [try .checkedPut(purge)])
         return await request.complete(purge, revision: applied.revision)
-    }
-
-    /// Ends the sessions one by one, with the commands that every release applies. Nothing resumes
-    /// this after a failure, so it serves only until the cluster can store a purge.
-    private static func endSessions(
-        of user: String, in tenant: TenantName, _ request: AdminRequest
-    ) async throws(Problem) -> Int {
-        let client = request.client
-        var list = AdminList(tenant: tenant)
-        list.search.user = Array(user.utf8)
-        list.limit = AdminLimits.pageMax
-        var count = 0
-        do throws(Problem) {
-            repeat {
-                let page = try await client.call { [list] in $0.storedSessions(list, $1) }
-                count += try await client.map(page.sessions) { session throws(Problem) -> Bool in
-                    let name = AdminSessionName(tenant: tenant, clientID: session.clientID)
-                    let failure = await client.result {
-                        $0.terminate(name, publishesWill: true, $1)
-                    }.failure
-                    if let failure, failure != .notFound { throw Problem(failure) }
-                    return failure == nil
-                }.count { $0 }
-                list.cursor = page.cursor
-            } while !list.cursor.isEmpty
-        } catch {
-            throw Problem(
-                .gatewayTimeout, "unknown",
-                "\(subject(user, tenant)) is deleted, but some of its sessions may remain; "
-                    + "run `apus ctl cluster finalize`, then add the user and delete it again")
-        }
-        return count
     }
 
     static func importUsers(_ request: AdminRequest, _ input: Input<UserImportBody>)

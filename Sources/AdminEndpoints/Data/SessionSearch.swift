@@ -34,8 +34,6 @@ struct SessionSearch: Sendable {
         try list.select(filter: request.query("filter"), topic: request.query("topic"))
         if let seconds = try request.number("certificateExpiresWithinSeconds", 0...Int(UInt32.max))
         {
-            try await request.requireVersion(
-                \.identifiesCertificates, for: "searches by certificate")
             list.search.certificateEnd = request.wallTime.advanced(bySeconds: UInt64(seconds))
         }
         list.limit = try request.limit()

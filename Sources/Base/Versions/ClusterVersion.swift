@@ -27,7 +27,7 @@ package struct ClusterVersion: RawRepresentable, Hashable, Comparable, Sendable 
     @inlinable package static var fingerprints: Self { Self(rawValue: 7) }
     /// A hand-over has the size of its backlog, and a queue is swept only when it is full.
     @inlinable package static var backlogs: Self { Self(rawValue: 8) }
-    /// Release 0.11.0. `ClusterVersion+Capabilities.swift` lists what it permits.
+    /// Tenants and users are purged, sessions have mount points, and messages may bypass queues.
     @inlinable package static var purges: Self { Self(rawValue: 9) }
     /// Release 0.12.0. `ClusterVersion+Capabilities.swift` lists what it permits.
     @inlinable package static var confinement: Self { Self(rawValue: 10) }

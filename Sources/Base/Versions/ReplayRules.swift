@@ -109,4 +109,19 @@ extension ClusterVersion {
     @inlinable package var sweepsAtLimits: Bool { self >= .backlogs }
     /// The node registry keeps the end times of several epochs of each node.
     @inlinable package var keepsEarlierEnds: Bool { self >= .backlogs }
+
+    // MARK: Version 9
+
+    /// A new connection of the same user with the same will cancels a postponed will.
+    @inlinable package var cancelsWillsByUser: Bool { self >= .purges }
+    /// The repair after a recovery forgets which messages of its groups a member has had.
+    @inlinable package var forgetsGroupMarks: Bool { self >= .purges }
+    /// A stored queue without an explicit limit grows to its share of the disk, also offline.
+    @inlinable package var growsOfflineQueues: Bool { self >= .purges }
+    /// A member that unsubscribes keeps its leases until it acknowledges them or leaves.
+    @inlinable package var keepsLeasesOfLeavers: Bool { self >= .purges }
+    /// An ended member of an ordered group keeps its route until its backlog is delivered.
+    @inlinable package var keepsRoutesOfHandOvers: Bool { self >= .purges }
+    /// The will of a lost connection has the time at which its node's epoch was fenced.
+    @inlinable package var timesFencedWills: Bool { self >= .purges }
 }

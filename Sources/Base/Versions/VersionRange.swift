@@ -1,7 +1,7 @@
 /// The cluster versions in which a node can work, from `oldest` through `newest`.
 package struct VersionRange: Equatable, Sendable, WireRecord {
     /// The versions that this release sends and serves. It opens the data of all earlier ones.
-    package static let supported = VersionRange(oldest: .backlogs, newest: .confinement)
+    package static let supported = VersionRange(oldest: .purges, newest: .confinement)
 
     package var oldest: ClusterVersion
     package var newest: ClusterVersion
@@ -28,7 +28,7 @@ package struct VersionRange: Equatable, Sendable, WireRecord {
     package func conflict(with peer: VersionRange) -> String {
         guard peer.oldest >= Self.supported.oldest || oldest > Self.supported.oldest else {
             return "the peer is at cluster version \(peer.oldest), and this release needs "
-                + "\(Self.supported.oldest); finalize with 0.10.0, or stop all nodes and "
+                + "\(Self.supported.oldest); finalize with 0.11.0, or stop all nodes and "
                 + "upgrade them"
         }
         let older = peer.newest < oldest ? "the peer is too old" : "this node is too old"

@@ -118,14 +118,14 @@ enum RetainAction: UInt8 {
     case clear = 2
     case expireTenant = 3
     case clearIfOld = 4
-    /// From `ClusterVersion.recordsPurges`.
+    /// From `ClusterVersion.purges` on.
     case purge = 5
 
     /// A flag in the action byte: the message comes from an outbox, and its `OutboxSource` follows.
     static let hasSource: UInt8 = 0x80
     /// From `ClusterVersion.isolation` on: a `WillCondition` follows.
     static let hasCondition: UInt8 = 0x40
-    /// From `ClusterVersion.ordersRetainedFanOut` on: a `RetainWriter` precedes the tenant.
+    /// From `ClusterVersion.purges` on: a `RetainWriter` precedes the tenant.
     static let hasWriter: UInt8 = 0x20
 }
 

@@ -103,15 +103,16 @@ package final class RetainMachine: RangeMachine {
         do throws(ByteShortage) {
             let first = try reader.readUInt8(command)
             let newFlags = position.version.ordersRetainedWills ? RetainAction.hasCondition : 0
-            let writerFlag = position.version.ordersRetainedFanOut ? RetainAction.hasWriter : 0
-            let flags = RetainAction.hasSource | newFlags | writerFlag
+            let flags = RetainAction.hasSource | newFlags | RetainAction.hasWriter
             guard let action = RetainAction(rawValue: first & ~flags) else { throw ByteShortage() }
             var origin = Origin(position: position)
             if first & RetainAction.hasSource != 0 {
                 origin.source = try OutboxSource(command, &reader)
             }
             if first & newFlags != 0 { origin.will = try WillCondition(command, &reader) }
-            if first & writerFlag != 0 { origin.writer = try RetainWriter(command, &reader) }
+            if first & RetainAction.hasWriter != 0 {
+                origin.writer = try RetainWriter(command, &reader)
+            }
             let tenant = command.array(try reader.takeLengthPrefixed16(command))
             switch action {
             case .set: return try set(tenant, command, &reader, origin, output)
@@ -126,9 +127,7 @@ package final class RetainMachine: RangeMachine {
                 }
                 return clear(tenant, topic, by: .unknown, output)
             case .expireTenant: return expire(tenant, output)
-            case .purge:
-                guard position.version.recordsPurges else { throw ByteShortage() }
-                return purge(tenant, through: try reader.readUInt64(command), output)
+            case .purge: return purge(tenant, through: try reader.readUInt64(command), output)
             }
         } catch {
             // The items after a malformed one cannot be located either.

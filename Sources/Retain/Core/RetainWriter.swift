@@ -1,7 +1,7 @@
 import Base
 
 /// Names the worker that fans out a retained message, so that the topic's next writer can wait for
-/// it. It exists from `ClusterVersion.ordersRetainedFanOut` on.
+/// it. It exists from `ClusterVersion.purges` on.
 ///
 /// ```
 ///   1 + node ID modulo 16,383 (14 bits) | worker index (10 bits)

@@ -7,15 +7,13 @@ import Testing
 
 @Suite("A client ID has one history")
 struct HistoryTests {
-    private func stage(
-        nodes: Int = 1, _ settings: [String: String] = [:], versions: VersionRange = .supported
-    ) throws -> RigStage {
+    private func stage(nodes: Int = 1, _ settings: [String: String] = [:]) throws -> RigStage {
         try RigStage(workers: nodes == 1 ? 3 : 1, settings: settings) {
             $0.nodes = nodes
             $0.hasDisk = true
             $0.rangesPerStore = nodes == 1 ? 3 : 1
             $0.lateMailPercent = 40
-            $0.versions = Array(repeating: versions, count: nodes)
+            $0.versions = Array(repeating: .supported, count: nodes)
         }
     }
 
@@ -150,12 +148,9 @@ struct HistoryTests {
         stage.settle([next]) { next.disconnect?.reasonCode == .sessionTakenOver }
     }
 
-    /// From version 9 on, `RetainedOrder` also orders these two messages.
-    @Test(
-        "subscribers get a will before the message of another client that has replaced it",
-        arguments: [ClusterVersion.backlogs, .purges])
-    func replacedWill(version: ClusterVersion) throws {
-        let stage = try stage(nodes: 3, versions: VersionRange(oldest: version, newest: version))
+    @Test("subscribers get a will before the message of another client that has replaced it")
+    func replacedWill() throws {
+        let stage = try stage(nodes: 3)
         let hosts = stage.rig.rigWorkers.map(\.worker.host)
         let source = try #require(hosts.firstIndex { $0.isLeading(.inbox, at: [0, 0]) })
         let far = try #require(

@@ -27,15 +27,6 @@ struct DirectDeliveryTests {
         #expect(pair.subscriber.received.count == 40)
     }
 
-    @Test("every message is stored until the cluster has the version")
-    func oldVersion() {
-        var release = VersionRange.supported
-        release.newest = release.oldest
-        let pair = DirectPair { $0.versions = Array(repeating: release, count: 3) }
-        #expect(pair.metric(.deliveriesDirect) == 0)
-        #expect(pair.subscriber.received.count == 40)
-    }
-
     @Test("a late PUBACK removes the stored copy, which is not sent again", arguments: filters)
     func late(filter: String) {
         let pair = DirectPair(filter: filter)

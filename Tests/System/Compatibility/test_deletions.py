@@ -1,10 +1,10 @@
-"""What deleting a user or a tenant does before and after an upgrade from release 0.10.0 is finalized."""
+"""Users and tenants in the data of cluster version 8 are deleted with their sessions, without finalizing."""
 
 from old_cluster import CURRENT, OldClusterTest
 
 
 class DeletionTests(OldClusterTest):
-    def test_a_user_goes_with_its_sessions_and_a_tenant_waits_for_version_9(self):
+    def test_a_user_and_a_tenant_go_with_their_sessions(self):
         cluster = self.unpack(8, CURRENT, "single")
         cluster.start()
         (node,) = cluster.nodes
@@ -12,8 +12,4 @@ class DeletionTests(OldClusterTest):
         items = [{"clientID": name, "user": name, "subscription": {"filter": "a"}} for name in ("ann", "bob")]
         node.api("POST", "/import/subscriptions?tenant=leaving", {"subscriptions": items})
         self.assertIn("Removed sessions: 1.", node.ctl("users", "delete", "leaving/ann").stdout)
-        refused = node.ctl("tenants", "delete", "leaving", "--purge")
-        self.assertEqual(refused.returncode, 1)
-        self.assertIn("apus ctl cluster finalize", refused.stderr)
-        self.assertEqual(node.ctl("cluster", "finalize").returncode, 0)
         self.assertIn("Removed sessions: 1.", node.ctl("tenants", "delete", "leaving", "--purge").stdout)

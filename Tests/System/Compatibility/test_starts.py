@@ -1,6 +1,6 @@
-"""A stopped cluster of an old version serves at once, and reaches version 8 when no member is missing.
+"""A stopped cluster of an old version serves at once, and reaches version 9 when no member is missing.
 
-A data directory has format 8 at once. The active version, which `apus ctl cluster version` shows, is that of the node
+A data directory has format 9 at once. The active version, which `apus ctl cluster version` shows, is that of the node
 registry. While it is 2, the cluster admits no front node. mixed_starts.py checks it for every old version.
 """
 
@@ -54,7 +54,7 @@ class StartTests(OldClusterTest):
         self.expect_service(front, second, device=4)
 
     def test_clusters_of_later_versions_serve_without_a_member(self):
-        for version in [4, 7]:
+        for version in [4, 8]:
             with self.subTest(version=version):
                 first, _, absent = self.start_without_a_member(version)
                 self.start(absent)

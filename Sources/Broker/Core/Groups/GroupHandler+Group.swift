@@ -135,8 +135,7 @@ extension GroupHandler {
             group: membership.group, member: membership.name,
             expectsMember: membership.declaration(services.options) == nil
                 ? membership.hasUnsubscribedWithWindow : membership.isForcedOut,
-            isConnected: membership.hasLeftConnected
-                && sendBuffer.versions.active.keepsLeasesOfLeavers)
+            isConnected: membership.hasLeftConnected)
         let isAccepted = services.propose(.groupLeave(command), about: membership.group) { [self] in
             if $0 == nil { leaveLater(membership) }
         }
@@ -158,7 +157,7 @@ extension GroupHandler {
         for membership in share.all { membership.isForcedOut = isForced }
         // A persistent session with unfinished leases stays a member. If it is the last one, its
         // leave would end the group and drop them.
-        if session.pointee.windows.isStored, sendBuffer.versions.active.keepsLeasesOfLeavers {
+        if session.pointee.windows.isStored {
             for membership in share.leaving
             where share.oldestLease(of: membership) != nil || membership.handedBackCount > 0 {
                 membership.isLeaving = false

@@ -16,8 +16,6 @@ final class SubscriptionHandler {
     let router: PublishRouter
     let groupHandler: GroupHandler
     let replayer: RetainedReplayer
-    // Those of `services`, through which they would be retained for every call.
-    let sendBuffer: SendBuffer
 
     /// Nil until the first replay of a stream.
     private(set) var streams: StreamReaders?
@@ -33,7 +31,6 @@ final class SubscriptionHandler {
         self.router = router
         self.groupHandler = groupHandler
         self.replayer = replayer
-        sendBuffer = services.sendBuffer
         reviewer = SubscriptionReviewer(services, accessChecker, deliverer, groupHandler)
     }
 
@@ -46,7 +43,6 @@ final class SubscriptionHandler {
     /// Called when a connection has attached to its persistent session.
     func reviewSubscriptions(of attachment: AttachResult, _ session: SessionHandle) {
         guard session.pointee.access?.isAsked == true,
-            sendBuffer.versions.active.marksAPISubscriptions,
             attachment.hasMoreSubscriptions || attachment.hasReplays
                 || attachment.queuedMessages > 0
                 || !attachment.subscriptions.allSatisfy(\.isFromAPI)

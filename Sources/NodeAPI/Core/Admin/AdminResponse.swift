@@ -201,7 +201,6 @@ package struct AdminConnection: Equatable, Sendable, WireRecord {
     package var queuedMessages: UInt32 = 0
     package var subscriptionCount: UInt32 = 0
     package var receiveMaximum: UInt16 = 0
-    /// These two are set from cluster version 9.
     package var mountPoint: [UInt8] = []
     package var certificate: CertificateSummary?
 

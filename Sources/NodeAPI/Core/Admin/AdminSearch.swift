@@ -12,7 +12,7 @@ package struct AdminSearch: Equatable, Sendable, WireRecord {
     /// condition `connectedSessions` also lists persistent sessions, by ID and connection only.
     package var network: IPNetwork?
     /// The client is connected with a certificate that ends before this time. Only workers know
-    /// that too. Sent from `ClusterVersion.identifiesCertificates`.
+    /// that too.
     package var certificateEnd: WallTime?
     /// The node to which the client is connected.
     package var node: NodeID?

@@ -36,7 +36,7 @@ package struct ConnectorRequest: Equatable, Sendable, WireMessage {
         /// that it routed at least this long ago.
         case insertState(WorkerIndex, ageNanoseconds: UInt64)
         /// Like `insertState`, and also pending while that revision of the configuration is not in
-        /// force or a retained message is on its way. From `ClusterVersion.recordsPurges`.
+        /// force or a retained message is on its way.
         case purgeState(WorkerIndex, ageNanoseconds: UInt64, revision: UInt64)
     }
 

@@ -57,9 +57,9 @@ package enum DiagnosticRequest: Equatable, Sendable, WireMessage {
         switch self {
         case .check, .drops, .tenants, .startTrace, .readTrace, .stopTrace, .traffic, .ranking,
             .tenantMetrics, .tenantHistory, .baseline, .rates, .backlogs, .recentDrops, .refusals,
-            .usage, .will, .startWatch, .journal, .lastSeen:
+            .usage, .will, .startWatch, .journal, .lastSeen, .startTopics, .finishTopics,
+            .recentClients:
             nil
-        case .startTopics, .finishTopics, .recentClients: .purges
         }
     }
 

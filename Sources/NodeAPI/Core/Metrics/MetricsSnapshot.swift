@@ -62,7 +62,6 @@ package struct MetricsSnapshot: Equatable, Sendable, WireRecord {
     package var aggregatedTenants: UInt32 = 0
     package var listeners: [Listener] = []
     package var replicas: [Replica] = []
-    /// Empty before `ClusterVersion.reportsTopicMetrics`.
     package var topics: [Topic] = []
     /// Indexed by the raw value of `LatencyID`.
     private var latency = LatencyID.allCases.map { _ in LatencyHistogram() }

@@ -37,10 +37,9 @@ extension WorkerShell {
     /// The active version, while an upgrade from 0.6.0 waits for a member. No row records that
     /// origin yet, so a restore must learn it from the backup's version.
     private var unfinishedUpgradeFromRelease6: ClusterVersion? {
-        guard let active = worker.host.nodeRegistry.activeVersion,
-            active < VersionRange.supported.oldest,
-            options.configurationStore.snapshot.comesFromRelease6
-        else { return nil }
+        guard let active = worker.host.nodeRegistry.activeVersion, active.isOfRelease6 else {
+            return nil
+        }
         return active
     }
 }

@@ -16,7 +16,7 @@ package struct StoredBan: StoredRecord {
         /// Matches like a user in a ban file: by the name within the tenant, or as `tenant/user`.
         case user(String)
         case network(IPNetwork)
-        /// Needs `ClusterVersion.identifiesCertificates`.
+        /// Stored from cluster version 9.
         case certificate(CertificateFingerprint)
     }
 
@@ -36,7 +36,7 @@ package struct StoredBan: StoredRecord {
     package var isLocked = false
     /// Set if the broker has made the ban for flapping. Needs cluster version 3.
     package var origin: BanOrigin?
-    /// Whether the wills of the banned clients are discarded. Needs `ClusterVersion.bansWills`.
+    /// Whether the wills of the banned clients are discarded. Stored from cluster version 9.
     package var discardsWills = false
 
     package init(

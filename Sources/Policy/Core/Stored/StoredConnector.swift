@@ -33,7 +33,7 @@ package struct StoredConnector: StoredRecord {
     /// An operator has paused it. It stays connected.
     package var isPaused = false
     /// It opens no connection, because the original may still use the same remote session or
-    /// consumer group. Stored from `ClusterVersion.pausesRestoredCopies`.
+    /// consumer group. Stored from `ClusterVersion.purges`.
     package var isPausedByRestore = false
     /// The record is a tombstone, and is removed after its queues.
     package var isDeleted = false

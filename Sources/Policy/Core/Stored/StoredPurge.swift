@@ -1,7 +1,7 @@
 import Base
 
 /// The tombstone of a deleted tenant or user whose data is still being removed. It exists from
-/// `ClusterVersion.recordsPurges`, and has no value.
+/// `ClusterVersion.purges`, and has no value.
 ///
 /// It is stored in the batch that deletes the tenant or the user, and is deleted after the last of
 /// the data. Until then no client of that name may connect, and nothing can be stored for a purged

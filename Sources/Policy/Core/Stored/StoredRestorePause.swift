@@ -1,5 +1,5 @@
 /// Keeps the webhooks of all nodes from sending. A restore stores it, and an operator deletes it.
-/// It has no tenant, name or value, and exists from `ClusterVersion.pausesRestoredCopies`.
+/// It has no tenant, name or value, and exists from `ClusterVersion.purges`.
 ///
 /// Sinks and sources have `isPausedByRestore` instead, so that each can be resumed alone.
 package struct StoredRestorePause: StoredRecord {

@@ -246,8 +246,7 @@ extension ConnectionHandler {
                 keepAlive: session.pointee.keepAlive, isStored: session.pointee.windows.isStored,
                 noWillAtShutdown: tenant.pointee.settings.noWillWhenServerShuttingDown)
         }
-        let isSearched =
-            command.postponeWillSeconds != 0 && sendBuffer.versions.active.cancelsWillsByUser
+        let isSearched = command.postponeWillSeconds != 0
         if command.reason == .connectionLost,
             let will = services.sessions.wills[session]?.pointee, will.retain || isSearched
         {

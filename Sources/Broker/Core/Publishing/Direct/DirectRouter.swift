@@ -173,8 +173,7 @@ final class DirectRouter {
     private func mayBypassQueues(_ message: inout Message, _ plan: RoutePlan) -> Bool {
         let count = plan.stored.count + plan.groups.count
         guard message.qos == .atLeastOnce, !message.retain, count <= DirectLimits.queuesMax,
-            limits.isEnabled, sendBuffer.versions.active.deliversDirectly,
-            !services.nodeLoad.isDiskFull, !services.isolation.plans.isObserving
+            limits.isEnabled, !services.nodeLoad.isDiskFull, !services.isolation.plans.isObserving
         else { return false }
         let size = message.appendedSize
         let tenant = services.tenants[message.tenant]

@@ -30,8 +30,7 @@ extension PublishRouter {
         let (record, origin, source) = (task.record, task.origin, task.origin.outboxSource)
         let expiry = message.remainingSeconds(services.messageTime)
         let isStatistic = ReservedTopics.isBrokerStatistic(topic)
-        let isOrdered = !isStatistic && sendBuffer.versions.active.ordersRetainedFanOut
-        var command = RetainCommandEncoder(author: isOrdered ? retained.author : .unknown)
+        var command = RetainCommandEncoder(author: isStatistic ? .unknown : retained.author)
         var will: WillCondition?
         if case .outbox(let outbox) = origin, let endedAt = outbox.connectionEndedAt {
             MessageRecord.markAsWill(record.mutableBytes)

@@ -124,7 +124,6 @@ extension AdminHandler {
 
     private func topicMetrics(of slot: TenantSlot, named tenant: String) -> [MetricsSnapshot.Topic]
     {
-        guard services.sendBuffer.versions.active.reportsTopicMetrics else { return [] }
         let readings = services.tenants.topics.counters(of: slot)?.readings ?? []
         return readings.map { .init(tenant: tenant, name: $0.name, traffic: $0.traffic) }
     }

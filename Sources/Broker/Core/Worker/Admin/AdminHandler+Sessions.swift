@@ -134,9 +134,7 @@ extension AdminHandler {
             session.pointee.filters.count + replays(of: session).count)
         connection.receiveMaximum = session.pointee.windows.receiveMaximum
         connection.mountPoint = services.sessions.mounts[session]?.prefix ?? []
-        if services.sendBuffer.versions.active.identifiesCertificates {
-            connection.certificate = services.certificate(of: session)
-        }
+        connection.certificate = services.certificate(of: session)
         return connection
     }
 

@@ -104,9 +104,7 @@ extension AdminHandler {
         case .success(let options): granted.options = options
         }
         var change = AdminStoredChange(adding: granted, to: name)
-        if services.sendBuffer.versions.active.marksAPISubscriptions {
-            change.subscription.options |= StoredSubscription.apiMark
-        }
+        change.subscription.options |= StoredSubscription.apiMark
         // `noneNew` is a sentinel, so stay below it.
         change.filtersMax = min(
             UInt32(clamping: settings.topicFiltersPerSessionMax), SubscribeCommand.noneNew - 1)

@@ -51,10 +51,7 @@ package final class SystemMachine: RangeMachine {
         // The empty result of a malformed batch is no valid outcome.
         guard let batch = try? StoredChange.decode(command, &reader),
             position.version.hasConnectors || !batch.contains(where: { $0.key.kind == .connector }),
-            position.version.hasStreams || !batch.contains(where: { $0.key.kind == .stream }),
-            position.version.recordsPurges || !batch.contains(where: { $0.key.kind == .purge }),
-            position.version.pausesRestoredCopies
-                || !batch.contains(where: { $0.key.kind == .restorePause })
+            position.version.hasStreams || !batch.contains(where: { $0.key.kind == .stream })
         else { return }
         let outcome = change {
             $0.apply(batch, in: position.version) { Self.write($0, $1, output) }
