@@ -13,7 +13,8 @@ struct RequestCommand: CtlSubcommand {
     @Option(
         help: "Take the payload from this file, or from standard input with -.", completion: .file()
     ) var file: String?
-    @Option(help: "Where the device replies. (default: replies/RANDOM)") var responseTopic: String?
+    @Option(help: "Where the device replies. (default: replies/apus-RANDOM)") var responseTopic:
+        String?
     @Option(help: "How long to wait for the reply; at most 60s. (default: 5s)") var wait: Seconds?
     @Option(help: "0, 1 or 2.", completion: .qos) var qos = 1
     @Option var contentType: String?

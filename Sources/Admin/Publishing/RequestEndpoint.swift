@@ -29,10 +29,10 @@ package enum RequestEndpoint {
         let command = try Self.command(input.decode(), request)
         request.audit.describe("topic \(command.publish.message.topic.text)")
         guard let waiting = request.waiting else { throw .busy }
-        let registration = try waiting.subscribe(
-            to: command.responseTopic, isGenerated: command.isGenerated,
-            correlation: command.correlation, in: command.publish.tenant, request.client)
-        defer { registration.cancel() }
+        let registrations = try waiting.subscribe(
+            to: replyTopics(of: command, request), correlation: command.correlation,
+            in: command.publish.tenant, request.client)
+        defer { for registration in registrations { registration.cancel() } }
         let deadline = try await publish(command, waiting, request.client)
         let cause: String
         switch await waiting.outcome(by: deadline) {
@@ -45,6 +45,22 @@ package enum RequestEndpoint {
             .gatewayTimeout, "noReply",
             "the message was published, but no reply came on '\(command.responseTopic.text)' "
                 + cause)
+    }
+
+    /// A mounted device replies to a generated topic below its own prefix. That prefix begins the
+    /// command's topic, or else the device would not get the command.
+    private static func replyTopics(of command: Command, _ request: AdminRequest)
+        -> [WaitingRequest.ReplyTopic]
+    {
+        let (tenant, topic) = (command.publish.tenant, command.responseTopic)
+        guard command.isGenerated else { return [.init(name: topic)] }
+        let setting = request.configurationStore.tenants.snapshot(of: tenant)
+            .mountPoints(of: tenant)
+        let prefixes = (MountRule.list(setting) ?? []).compactMap {
+            $0.mountPoint(containing: command.publish.message.topic)?.prefix
+        }
+        let mounted = Set(prefixes.map { $0 + topic }).filter { $0.count <= UInt16.max }
+        return [.init(name: topic, isGenerated: true)] + mounted.map { .init(name: $0) }
     }
 
     /// Returns the end of the wait for a reply.

@@ -16,6 +16,13 @@ final class WaitingRequest: Sendable {
         case nodeStopped
     }
 
+    /// A topic on which the reply may come.
+    struct ReplyTopic {
+        let name: [UInt8]
+        /// Whether the name is exactly that of `ReplyRouter.generateTopic`.
+        var isGenerated = false
+    }
+
     /// The owner of the caller's key.
     let owner: RequestTable.Owner
     private let id: UInt64
@@ -43,15 +50,39 @@ final class WaitingRequest: Sendable {
 
     // MARK: The task
 
-    /// Subscribes to the response topic. The caller cancels the result.
+    /// Subscribes to each topic on which the reply may come. The caller cancels the results.
     func subscribe(
-        to topic: [UInt8], isGenerated: Bool, correlation: [UInt8], in tenant: TenantName,
-        _ client: AdminClient
-    ) throws(Problem) -> ReplyRouter.Registration {
+        to topics: [ReplyTopic], correlation: [UInt8], in tenant: TenantName, _ client: AdminClient
+    ) throws(Problem) -> [ReplyRouter.Registration] {
         guard table.assign(id, to: tenant) else { throw Problem.requestTableFull }
-        let waiter = ReplyRouter.Waiter(
-            topic: topic, correlation: correlation,
-            confirm: { [turn, table] in table.turns.wait(in: tenant) { turn.set(.success(())) } },
+        let unconfirmed = Guarded(topics.count)
+        let confirm: @Sendable () -> Void = { [turn, table] in
+            let isLast = unconfirmed.withLock { count in
+                count -= 1
+                return count == 0
+            }
+            if isLast { table.turns.wait(in: tenant) { turn.set(.success(())) } }
+        }
+        var registrations: [ReplyRouter.Registration] = []
+        for topic in topics {
+            guard
+                let registration = table.replies.add(
+                    waiter(on: topic.name, correlation: correlation, confirm: confirm),
+                    isGenerated: topic.isGenerated, in: tenant, on: client.adminGateway)
+            else {
+                for earlier in registrations { earlier.cancel() }
+                throw Problem.requestTableFull
+            }
+            registrations.append(registration)
+        }
+        return registrations
+    }
+
+    private func waiter(
+        on topic: [UInt8], correlation: [UInt8], confirm: @escaping @Sendable () -> Void
+    ) -> ReplyRouter.Waiter {
+        ReplyRouter.Waiter(
+            topic: topic, correlation: correlation, confirm: confirm,
             offer: { [ending, table, id] reply in
                 guard !ending.isSet else { return true }
                 guard table.holdReply(of: reply.byteCount, id) else { return ending.isSet }
@@ -62,11 +93,6 @@ final class WaitingRequest: Sendable {
                 turn.set(.failure(error))
                 ending.set(.nodeStopped)
             })
-        guard
-            let registration = table.replies.add(
-                waiter, isGenerated: isGenerated, in: tenant, on: client.adminGateway)
-        else { throw Problem.requestTableFull }
-        return registration
     }
 
     /// Waits until the subscription holds and the tenant may publish another command. That needs no

@@ -24,10 +24,12 @@ package struct MountPoint: Equatable, Sendable {
         }
     }
 
-    /// Removes the prefix from the Response Topic, and leaves out one that lacks it.
+    /// Removes the prefix from the Response Topic, and leaves out one that lacks it. A
+    /// `GeneratedReplyTopic` stays: the reply gets the prefix, as every publish of the client does.
     package func unmount(properties: UnsafeRawBufferPointer) -> [UInt8]? {
         Self.replacingResponseTopic(in: properties) {
-            contains($0) ? Array($0[prefix.count...]) : nil
+            if contains($0) { return Array($0[prefix.count...]) }
+            return GeneratedReplyTopic.matches($0) ? $0 : nil
         }
     }
 

@@ -87,6 +87,39 @@ class ReplyTests(RequestTest):
             self.answer(device, [device.receive() for _ in connections][::-1])
             self.assert_answered(connections)
 
+    def test_mounted_devices_reply_below_their_prefixes(self):
+        rules = self.cluster.write("rules", "default deny\nallow subscribe #\nallow publish replies/+ user=plain\n"
+                                            "allow publish site/%u/# user=deep\nallow publish site/# user=wide\n")
+        store, front = self.cluster.start_with_front(
+            {"authorisation.file": rules, "tenantDefaults.MountPoints": "site/%u/ user=deep,site/ user=wide"})
+        for user, prefix, topic in [("deep", "site/deep/", "cmd"), ("wide", "site/", "a/cmd"),
+                                    ("plain", "", "site/b/cmd")]:
+            device = self.enterContext(front.connect(user=user, timeout=PATIENCE_SECONDS))
+            device.subscribe(topic)
+            for node in (store, front):
+                connection = self.ask(node, topic=prefix + topic)
+                command = device.receive()
+                self.answer(device, [command])
+                status, body = self.response(connection)
+                self.assertEqual((status, body.get("payload"), body.get("topic")),
+                                 (200, topic, prefix + command.properties["response_topic"]), body)
+
+    def test_a_mounted_device_cannot_answer_a_request_outside_its_prefix(self):
+        node, = self.cluster.start(1, {"tenantDefaults.MountPoints": "site/%u/ user=old-*"})
+        asked, other = self.device(node, user="old-1"), self.device(node, user="old-2")
+        watcher = self.enterContext(node.connect())
+        watcher.subscribe("#")
+        connection = self.ask(node, topic="site/old-1/ask/0")
+        command = asked.receive()
+        topic = command.properties["response_topic"]
+        other.subscribe("replies/#")
+        other.publish(topic, "wrong", correlation_data=command.properties["correlation_data"])
+        self.answer(asked, [command])
+        self.assert_answered([connection])
+        self.assertCountEqual([watcher.receive().topic for _ in range(3)],
+                              ["site/old-1/ask/0", f"site/old-2/{topic}", f"site/old-1/{topic}"])
+        self.assertEqual([message.payload for message in other.pending()], [b"wrong"])
+
     def test_no_other_tenant_or_request_can_answer(self):
         node, = self.cluster.start()
         device, connections, commands = self.device(node), [], []

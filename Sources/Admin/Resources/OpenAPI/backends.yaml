@@ -201,8 +201,8 @@ schemas:
       ackTimeout:
         description: A member that takes longer for one message is disconnected, such as 30s.
   Command:
-    description: A command. By default, responseTopic is replies/RANDOM, the correlation data is random, and the
-      message expires with the timeout.
+    description: A command. By default, responseTopic is replies/apus-RANDOM, the correlation data is random, and
+      the message expires with the timeout.
     properties:
       qos:
         description: The default is 1.

@@ -9,7 +9,7 @@ package struct MountRule: Sendable {
     private let template: ClientTopicTemplate
     /// A client must match one pattern of each list that is not empty.
     private var users: [AccessRule.NamePattern] = []
-    private var listeners: [AccessRule.NamePattern] = []
+    private(set) var listeners: [AccessRule.NamePattern] = []
 
     /// Returns nil if an entry is not valid. Entries are separated by commas.
     package static func list(_ text: String) -> [MountRule]? {
@@ -51,5 +51,10 @@ package struct MountRule: Sendable {
     package func mountPoint(of client: ClientIdentity) -> MountPoint? {
         template.expand(clientID: Array(client.clientID.utf8), user: Array(client.user.utf8))
             .flatMap { $0.count < UInt16.max ? MountPoint($0) : nil }
+    }
+
+    /// The mount point that this entry may have given to a client that receives `topic`.
+    package func mountPoint(containing topic: [UInt8]) -> MountPoint? {
+        template.prefix(of: topic).map(MountPoint.init)
     }
 }

@@ -44,6 +44,14 @@ package struct TenantOverrides: Equatable, Sendable, WireRecord {
 
     package func value(of row: SettingRow) -> SettingValue? { values[row.number] }
 
+    /// Nil if `MountPoints` is not set.
+    package var mountPoints: String? {
+        if case .text(let text)? = values[Self.mountPointsNumber] { text } else { nil }
+    }
+
+    private static let mountPointsNumber =
+        SettingTable.rows.first { $0.name == "MountPoints" }?.number ?? 0
+
     /// The settings that are set, in table order.
     package var listing: [(row: SettingRow, value: SettingValue)] {
         SettingTable.rows.compactMap { row in values[row.number].map { (row, $0) } }

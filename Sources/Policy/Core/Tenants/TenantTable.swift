@@ -31,6 +31,19 @@ package struct TenantTable: Sendable {
         return configured[tenant]?.applied(to: base) ?? base
     }
 
+    /// The value of `MountPoints`, without the cost of applying all settings. For nil, it is that
+    /// of the tenants without settings of their own.
+    package func mountPoints(of tenant: TenantName?) -> String {
+        let own = tenant.flatMap { stored[$0]?.mountPoints ?? configured[$0]?.mountPoints }
+        return own ?? defaults.mountPoints ?? ""
+    }
+
+    /// The sorted names of the tenants that have their own value of `MountPoints`.
+    package var namesWithMountPoints: [TenantName] {
+        let layers = [stored, configured].map { $0.filter { $0.value.mountPoints != nil }.keys }
+        return Set(layers.joined()).sorted()
+    }
+
     /// Returns the tenant's entry in the configuration.
     package func configuredOverrides(of tenant: TenantName) -> TenantOverrides? {
         configured[tenant]

@@ -1,5 +1,6 @@
 import Base
 import Inbox
+import MQTT
 import NodeAPI
 import NodeServices
 import Policy
@@ -11,7 +12,8 @@ import Sinks
 /// The requests of a tenant share a `ReplySubscription` to `replies/+`. A generated topic has only
 /// these two levels, because the rules of devices rely on that. The replies still reach only this
 /// node: its queue is one partition of many, and each topic is chosen to fall into it. The response
-/// topics that callers name fall anywhere, so they are the filters of a second subscription.
+/// topics that callers name fall anywhere, and so do those below mount points. They are the filters
+/// of a second subscription.
 ///
 /// Safe to use from any thread. Bounded by `ReplyLimits`; the caller bounds the requests.
 package final class ReplyRouter: Sendable {
@@ -53,8 +55,6 @@ package final class ReplyRouter: Sendable {
         let isGenerated: Bool
     }
 
-    private static let prefix = Array("replies/".utf8)
-
     /// Two nodes with the same number only read each other's replies in vain.
     private let partition = Int(SecureRandom.uint64() % UInt64(ReplyLimits.partitions))
     private let subscriptions = Guarded<[Key: ReplySubscription]>([:])
@@ -69,7 +69,7 @@ package final class ReplyRouter: Sendable {
             for start in stride(from: 0, to: random.count, by: 8) {
                 let number = random[start..<start + 8].reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
                 let token = Array(String(number, radix: 36).utf8)
-                let topic = Self.prefix + token
+                let topic = GeneratedReplyTopic.topic(token: token)
                 let found = topic.withUnsafeBytes {
                     SinkQueueID.partition(of: $0, among: ReplyLimits.partitions)
                 }
@@ -94,7 +94,7 @@ package final class ReplyRouter: Sendable {
                     || all.values.contains(where: { $0.end(ifIdleFor: .zero) })
             else { return nil }
             let subscription = ReplySubscription(
-                tenant, wildcard: isGenerated ? Self.prefix + "+".utf8 : nil,
+                tenant, wildcard: isGenerated ? GeneratedReplyTopic.filter : nil,
                 partition: isGenerated ? partition : nil, gateway)
             guard let id = subscription.add(waiter), subscription.start() else { return nil }
             all[key] = subscription
