@@ -20,7 +20,11 @@ enum QueuedPurgeEndpoint {
         let tenant = try request.tenant(named: body.tenant)
         var query = try query(body, tenant, now: request.wallTime)
         let isDryRun = body.dryRun == true
-        try await request.requireVersion(\.withdrawsMessages, for: "purges of queued messages")
+        // A misspelt ID would look like a queue without such messages.
+        if !query.clientID.isEmpty, body.cursor == nil {
+            let name = AdminSessionName(tenant: tenant, clientID: query.clientID)
+            _ = try await SessionEndpoint.find(name, request.client)
+        }
         var total = WithdrawalCounts()
         defer {
             let client = body.client.map { ", client \($0)" } ?? ""

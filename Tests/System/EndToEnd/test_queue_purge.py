@@ -61,6 +61,15 @@ class Purges:
         self.purge("busy", "--filter", "#")
         self.assertEqual(device.receive().payload, b"1")
 
+    def test_an_unknown_client_is_an_error(self):
+        self.offline("east", 1)
+        self.assertEqual(self.purge("east", "--filter", "#", "--client", "device-0")["count"], 0)
+        for arguments in ([], ["--dry-run"]):
+            done = self.nodes[-1].ctl(
+                "clients", "purge", "--tenant", "east", "--filter", "#", "--client", "device0", *arguments)
+            self.assertNotEqual(done.returncode, 0)
+            self.assertIn("session 'device0' of tenant 'east'", done.stderr)
+
     def test_bad_input_names_its_field(self):
         for field, value in [("filter", "a/#/b"), ("before", "soon"), ("cursor", "x")]:
             response = self.nodes[-1].api("POST", "/expire/queued", {"filter": "#", field: value})

@@ -54,7 +54,7 @@ operations:
       isComplete is false, repeat the request with the cursor.
     responses:
       200: What this request has withdrawn, or with dryRun has found.
-    errors: [409, 504]
+    errors: [404, 504]
 
   POST /api/v1/expire/retained:
     operationId: expireRetained
