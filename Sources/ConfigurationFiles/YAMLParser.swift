@@ -135,6 +135,15 @@ package struct YAMLParser {
         return event
     }
 
+    /// The character at which the scanner has stopped, if no plain value may begin with it.
+    private var reservedCharacter: Unicode.Scalar? {
+        let state = parser.pointee
+        guard state.error == YAML_SCANNER_ERROR, let byte = state.buffer.pointer?.pointee,
+            state.problem.map({ String(cString: $0) })?.hasSuffix("start any token") == true
+        else { return nil }
+        return "%@`".utf8.contains(byte) ? Unicode.Scalar(byte) : nil
+    }
+
     private var syntaxFailure: Failure {
         let state = parser.pointee
         guard let problem = state.problem else { return Self.outOfMemory }
@@ -143,7 +152,9 @@ package struct YAMLParser {
             state.error == YAML_READER_ERROR
             ? input.prefix(state.problem_offset).count { $0 == 0x0A } : state.problem_mark.line
         var text = "is not YAML: " + String(cString: problem)
-        if state.error != YAML_READER_ERROR {
+        if let character = reservedCharacter {
+            text += "; a value that begins with \(character) needs quotes"
+        } else if state.error != YAML_READER_ERROR {
             let start = state.context == nil ? linesBefore : state.context_mark.line
             text += "; check the indentation, quotes and brackets from line \(start + 1) on, "
             text += "and quote values that contain [, { or ': '"

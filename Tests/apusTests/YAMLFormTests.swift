@@ -112,6 +112,11 @@ struct YAMLFormTests {
                 "log: {level: info,\n  'level': debug}",
                 "f:2: 'level' appears twice (first on line 1)"
             ),
+            (
+                "a: é\nb: %u/",
+                "f:2: is not YAML: found character that cannot start any token; a value that "
+                    + "begins with % needs quotes"
+            ),
             ("loops: 1\nlog: *other", "f:2: is not YAML: found undefined alias"),
             ("log: &self\n  level: *self", "f:2: is not YAML: found undefined alias"),
             ("loops: 1\n---\nloops: 2", "f:2: is not YAML: but found another document"),
