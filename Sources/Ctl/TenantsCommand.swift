@@ -143,6 +143,7 @@ struct TenantsCommand: ParsableCommand {
             if let error = errors.first { throw CtlError(.usage, "\(error)") }
             let tenants = Self.entries(section.value)
             var isUnchanged = true
+            var notes: [String] = []
             for (done, tenant) in tenants.enumerated() {
                 let settings = Self.entries(tenant.value).map {
                     JSONMember($0.name, .text(Self.text($0.value)))
@@ -154,13 +155,14 @@ struct TenantsCommand: ParsableCommand {
                         body: .body(TenantRequestBody.self, [\.settings: .object(settings)])
                     ).view(TenantBody.self)
                     if !after.agrees(with: before, in: \.settings) { isUnchanged = false }
+                    notes += after.json.warnings.map { "warning: tenant '\(tenant.name)': \($0)" }
                 } catch {
                     throw error.after(importing: done, of: tenants.count, "tenants")
                 }
             }
             return CtlReport(
                 json: ["imported": .integer(tenants.count)],
-                text: "Imported tenants: \(tenants.count).", isUnchanged: isUnchanged)
+                text: "Imported tenants: \(tenants.count).", notes: notes, isUnchanged: isUnchanged)
         }
 
         private static func entries(_ value: OptionValue) -> [OptionEntry] {

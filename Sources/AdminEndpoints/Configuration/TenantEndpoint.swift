@@ -77,9 +77,10 @@ enum TenantEndpoint {
     {
         let name = try request.tenant(named: request.parameters[0])
         let body = try input.decode()
-        let tenant = try await edited(name, TenantOverrides(), body.settings, reset: [], request)
+        let tenant = try edited(name, TenantOverrides(), body.settings, reset: [], request)
+        let before = request.configurationStore.tenants.snapshot(of: name)
         let applied = try await request.put(tenant, "tenant '\(name)'")
-        return response(tenant, applied, body.settings, request)
+        return await response(tenant, applied, body.settings, before: before, request)
     }
 
     /// Writes the merged settings only if the record is unchanged since it was read, so concurrent
@@ -91,13 +92,14 @@ enum TenantEndpoint {
         let (body, wanted) = (try input.decode(), try request.condition(on: .tenant(name)))
         for attempt in 1...patchAttemptsMax {
             let found = try request.storedConfiguration().tenant(name)
-            let tenant = try await edited(
+            let tenant = try edited(
                 name, found?.record.settings ?? TenantOverrides(), body.settings,
                 reset: body.reset ?? [], request)
             let seen: StoredChange.Condition = found.map { .revision($0.revision) } ?? .absent
             if wanted == .always || wanted == seen || wanted == .present && found != nil {
+                let before = request.configurationStore.tenants.snapshot(of: name)
                 if let applied = try await request.change([.checkedPut(tenant, if: seen)]) {
-                    return response(tenant, applied, body.settings, request)
+                    return await response(tenant, applied, body.settings, before: before, request)
                 }
             } else if try !isBehind(wanted, request) || attempt == patchAttemptsMax {
                 throw .conditionFailed("tenant '\(name)'")
@@ -122,7 +124,7 @@ enum TenantEndpoint {
     private static func edited(
         _ name: TenantName, _ base: TenantOverrides, _ values: [String: SettingJSON]?,
         reset: [String], _ request: AdminRequest
-    ) async throws(Problem) -> StoredTenant {
+    ) throws(Problem) -> StoredTenant {
         var settings = base
         var changes: [String: String] = [:]
         let edits = (values ?? [:]).map { ($0.key, $0.value.text as String?) }
@@ -145,21 +147,29 @@ enum TenantEndpoint {
         if let conflict = request.configurationStore.problem(with: tenant) {
             throw Problem(.unprocessableContent, "settingInvalid", conflict)
         }
-        if !settings.applied(to: .standard).mountPoints.isEmpty {
-            try await request.requireVersion(\.hasMountPoints, for: "mount points")
-        }
         request.audit.describe(changes.map { "\($0)=\($1)" }.sorted().joined(separator: " "))
         return tenant
     }
 
     private static func response(
         _ tenant: StoredTenant, _ applied: AppliedChange, _ values: [String: SettingJSON]?,
-        _ request: AdminRequest
-    ) -> Output<TenantBody> {
+        before: TenantTable, _ request: AdminRequest
+    ) async -> Output<TenantBody> {
         let store = request.configurationStore
         var view = TenantBody(tenant.name, tenant.settings, applied.revision, store.snapshot)
         view.addAllSettings(tenant.name, store.tenants.snapshot(of: tenant.name))
-        let warnings = tenant.settings.check().warnings + zeroWarnings(values ?? [:])
+        var warnings = tenant.settings.check().warnings + zeroWarnings(values ?? [:])
+        let old = before.mountPoints(of: tenant.name)
+        let new =
+            tenant.settings.mountPoints ?? before.inheritedSettings(for: tenant.name).mountPoints
+        // Setting the same value again shows how many sessions have yet to move.
+        let isNamed = (values ?? [:]).keys.contains {
+            (try? SettingTable.row(named: $0))?.name == "MountPoints"
+        }
+        if new != old || isNamed {
+            warnings += await MountPointChange(of: tenant.name, from: old, to: new)
+                .warnings(request.client)
+        }
         view.warnings = warnings.nonEmpty
         return applied.response(view)
     }
@@ -183,8 +193,6 @@ enum TenantEndpoint {
         let purges = try request.flag("purge") == true
         let (purge, subject) = (StoredPurge(tenant: name), "stored tenant '\(name)'")
         let condition = try request.condition(on: purge.key, .tenant(name))
-        // 0.10.0 can neither count nor remove all the data.
-        try await request.requireVersion(\.recordsPurges, for: "deletions of tenants")
         let stored = try await request.currentConfiguration()
         if let running: Versioned<StoredPurge> = stored.record(purge.key) {
             return await request.complete(purge, revision: running.revision)

@@ -115,6 +115,8 @@ enum MonitorEndpoint {
         alerts += RestorePauseEndpoint.alerts(request.configurationStore.snapshot)
         let safeguards = try await journals(.safeguards, request)
         alerts += Safeguard.alerts(safeguards) + RuleFileComparison.alerts(safeguards)
+        alerts += try await ClusterListeners.alerts(
+            request.configurationStore.tenants.snapshot, request.client)
         for (node, entries) in responses.journals { alerts += entries.map { (Alert($0), node) } }
         let items = alerts.sorted { $0.0.isCritical && !$1.0.isCritical }.map { alert, node in
             alert.body(of: node.map(responses.origin))

@@ -81,6 +81,14 @@ struct RunningOptions: Sendable {
         }
     }
 
+    /// The names of a node's listeners for MQTT clients.
+    static func clientListeners(in all: [JournalEntry]) -> [String] {
+        all.filter {
+            $0[text: 0] == Section.listeners.rawValue && $0[text: 2] == "kind"
+                && ListenerConfiguration.Kind(rawValue: $0[text: 3])?.isForClients == true
+        }.map { $0[text: 1] }
+    }
+
     /// A node's options in a response.
     static func body(_ all: [JournalEntry], of origin: NodeOrigin) -> ConfigurationBody {
         func entries(_ section: Section) -> [JournalEntry] {

@@ -1,6 +1,7 @@
 import APIModel
 import Base
 import JSONCoding
+import NodeSetup
 import Policy
 
 /// Finds what is valid in the changes of an import, but probably a mistake.
@@ -18,9 +19,10 @@ struct ImportWarnings {
     }
 
     func all(about changes: [ImportPlan.Step], isDryRun: Bool) throws(CtlError) -> [String] {
-        // A real import gets the node's own warnings about users and rules.
+        // A real import gets the node's own warnings about users, rules and mount points.
         var warnings = unknownTenants(changes.filter { isDryRun || $0.record.kind != .users })
         warnings += revocations(changes)
+        if isDryRun { warnings += try unknownListeners(changes) }
         for step in changes {
             if Self.hasCombiningAccent(step.record.json),
                 !Self.hasCombiningAccent(step.old ?? .null)
@@ -64,6 +66,23 @@ struct ImportWarnings {
             }
         }
         return Set(texts).sorted()
+    }
+
+    private func unknownListeners(_ changes: [ImportPlan.Step]) throws(CtlError) -> [String] {
+        let mounted = changes.compactMap { step in
+            (step.record.stored as? StoredTenant)?.settings.mountPoints.map { (step.place, $0) }
+        }
+        guard !mounted.isEmpty else { return [] }
+        let nodes = try client.send(.get, APIPath("cluster", "configuration"))
+            .items(of: ConfigurationBody.self)
+        let listeners = nodes.flatMap { $0.listeners ?? [] }.filter {
+            ListenerConfiguration.Kind(rawValue: $0.cell(\.kind))?.isForClients == true
+        }
+        let names = Set(listeners.map { $0.cell(\.name) })
+        return mounted.flatMap { place, setting in
+            MountedListeners(setting).warnings(among: names, of: "the cluster")
+                .map { "\(place): \($0)" }
+        }
     }
 
     /// Any name is a valid tenant, so the rules of a misspelt one would protect nobody.

@@ -1,3 +1,5 @@
+import Policy
+
 /// Warns of options about identity that are valid, but do not have the effect that they suggest.
 enum TenancyWarnings {
     static func all(
@@ -25,7 +27,21 @@ enum TenancyWarnings {
                 needs: "the kind ws or wss")
         }
         return warnings + ignoredNames(configuration, origins)
-            + unverifiedPrefixes(configuration, origins)
+            + unverifiedPrefixes(configuration, origins) + unknownListeners(configuration, origins)
+    }
+
+    /// A node that serves no clients may share the file, but not the listeners.
+    private static func unknownListeners(
+        _ configuration: Configuration, _ origins: [String: OptionOrigin]
+    ) -> [OptionError] {
+        guard configuration.cluster.role.servesClients else { return [] }
+        let tenancy = configuration.tenancy
+        let own = tenancy.tenants.sorted { $0.key < $1.key }.map { ("tenants.\($0.key)", $0.value) }
+        return ([("tenantDefaults", tenancy.defaults)] + own).flatMap { path, overrides in
+            MountedListeners(overrides.mountPoints ?? "")
+                .warnings(among: configuration.clientListenerNames, of: "this node")
+                .map { OptionError(origins[path + ".MountPoints"] ?? .builtIn, "\(path): \($0)") }
+        }
     }
 
     /// A required field or a map makes the service name every tenant.
