@@ -53,7 +53,45 @@ import Testing
         let result = try EMQXLogins(Array(text.utf8), path: "emqx.conf")
         #expect(result.text.contains(#""legacy/%u/ listener=tls""#))
         #expect(result.text.contains("certificate"))
+        #expect(result.text.contains("  tls:\n    kind: tls\n    userAsClientID: true\n"))
         #expect(result.warnings.joined().contains("--client-is-user"))
+    }
+
+    @Test("use_username_as_clientid becomes an option of each enabled listener")
+    func userAsClientID() throws {
+        let option = "mqtt.use_username_as_clientid = true\n"
+        let listeners = "listeners {tcp.a.bind = 1, ws.b.bind = 2, tcp.off.enable = false}"
+        let expected = """
+            listeners:
+              a:
+                kind: tcp
+                userAsClientID: true
+              b:
+                kind: ws
+                userAsClientID: true
+
+            """
+        #expect(try convert(option + listeners).text.hasSuffix(expected))
+        #expect(try !convert(listeners).text.contains("userAsClientID"))
+        let alone = try EMQXLogins(Array(option.utf8), path: "emqx.conf")
+        #expect(alone.text.contains("  tcp:\n    kind: tcp\n    userAsClientID: true\n"))
+        #expect(throws: (any Error).self) {
+            try convert(option + "zones.a.mqtt.use_username_as_clientid = false")
+        }
+    }
+
+    @Test(
+        "listeners whose names would collide get different names",
+        arguments: [
+            ("tcp.a.mountpoint = x/, ssl.b.mountpoint = y/", "y/ listener=b,x/ listener=a"),
+            ("tcp.a.mountpoint = x/, ssl.a.mountpoint = y/", "y/ listener=tls-a,x/ listener=tcp-a"),
+            ("tcp.a.mountpoint = x/, ssl.a.bind = 1", "x/ listener=tcp-a"),
+            ("ssl.tcp.mountpoint = x/", "x/ listener=tls-tcp"),
+            ("tcp.a.mountpoint = x/, ws.a.bind = 1, ws.tcp-a.bind = 2", "x/ listener=tcp-a-2"),
+        ])
+    func listenerNames(listeners: String, setting: String) throws {
+        let result = try EMQXLogins(Array("listeners {\(listeners)}".utf8), path: "emqx.conf")
+        #expect(result.text.contains("MountPoints: \"\(setting)\"\n"))
     }
 
     @Test("what may restrict access, or cannot be read, is an error")

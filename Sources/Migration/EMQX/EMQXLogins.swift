@@ -44,14 +44,18 @@ package struct EMQXLogins {
         let isCertified = !hasAuthenticator && root["mqtt"]?["peer_cert_as_username"]?.text == "cn"
         try Self.refuseIdentityOptions(
             root["mqtt"],
-            except: isCertified ? ["peer_cert_as_username", "peer_cert_as_clientid"] : [])
+            except: ["use_username_as_clientid"]
+                + (isCertified ? ["peer_cert_as_username", "peer_cert_as_clientid"] : []))
         for name in ["zones", "listeners"] { try Self.refuseIdentityOptions(root[name]) }
         output.set("tenancy.fromUsername", false)
         let isMounted = try EMQXMountPoints.write(root, to: &output)
         if isMounted { try checkRulesSeeMountPoints(root) }
+        let clientIDs = try EMQXClientIDs(root, isCertified: isCertified)
+        if let clientIDs { bindClientIDs(clientIDs.line) }
         if isCertified {
-            try addCertificateLogins(root)
-        } else if hasAuthenticator || !isMounted {
+            output.set("authentication.order", list: ["certificate"])
+            try addAuthorization(root["authorization"], login: root)
+        } else if hasAuthenticator || !isMounted && clientIDs == nil {
             try addDatabaseLogins(root)
         } else {
             try addAuthorization(root["authorization"], login: root)
@@ -65,6 +69,8 @@ package struct EMQXLogins {
         if let error = ConfigurationDecoder.decode([source]).errors.first {
             throw root.line.error("gives options that Apus refuses", error.description)
         }
+        // This follows the check, because the operator has to complete the listeners.
+        try clientIDs?.write(root, to: &output)
     }
 
     private mutating func addDatabaseLogins(_ root: HOCONValue) throws {
@@ -78,19 +84,11 @@ package struct EMQXLogins {
         try addAuthorization(root["authorization"], login: login)
     }
 
-    /// EMQX replaces a client's ID with its common name. Apus can only refuse another ID.
-    private mutating func addCertificateLogins(_ root: HOCONValue) throws {
-        output.set("authentication.order", list: ["certificate"])
-        let binding = try root["mqtt"]?.choice("peer_cert_as_clientid", of: ["cn", "disabled"])
-        if binding == "cn", let line = root["mqtt"]?["peer_cert_as_clientid"]?.line {
-            ruleCommand += " --client-is-user"
-            requireRuleFile(line)
-            output.note(
-                line.error(
-                    "becomes the rule 'allow connect client=%u', which refuses other client IDs",
-                    "let each device use its common name as its client ID"))
-        }
-        try addAuthorization(root["authorization"], login: root)
+    /// The rules may trust the client ID. A listener that the operator adds without
+    /// `userAsClientID` must therefore refuse a client whose ID is not its user.
+    private mutating func bindClientIDs(_ line: TextLine) {
+        ruleCommand += " --client-is-user"
+        requireRuleFile(line)
     }
 
     /// Rules see the full topic in Apus, but in EMQX only with `include_mountpoint`.

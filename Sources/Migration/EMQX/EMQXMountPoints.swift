@@ -5,16 +5,13 @@ enum EMQXMountPoints {
     /// Returns whether any listener has one.
     static func write(_ root: HOCONValue, to output: inout MigratedFiles) throws -> Bool {
         var entries: [String] = []
-        for (kind, group) in root["listeners"]?.members ?? [] {
-            for (name, listener) in group.members {
-                guard let value = listener["mountpoint"], value.text != "" else { continue }
-                let own = name != "default" ? name : kind == "ssl" ? "tls" : kind
-                entries.append(try entry(value, listener: own))
-                output.note(
-                    value.line.error(
-                        "the mount point applies to the listener with the name '\(own)' in Apus",
-                        "give the listener that name, or its clients get no prefix"))
-            }
+        for listener in EMQXListener.all(in: root) {
+            guard let value = listener.section["mountpoint"], value.text != "" else { continue }
+            entries.append(try entry(value, listener: listener.name))
+            output.note(
+                value.line.error(
+                    "the mount point applies to the listener with the name '\(listener.name)' in "
+                        + "Apus", "give the listener that name, or its clients get no prefix"))
         }
         guard !entries.isEmpty else { return false }
         output.set("tenantDefaults.MountPoints", entries.joined(separator: ",").quotedForJSON)

@@ -91,13 +91,11 @@ struct GoAuthPlugin {
                 "is a source of users or rules beside go-auth, and Apus cannot combine them",
                 "migrate a copy of the configuration that has only one")
         }
-        // A login by certificate would get no rules, and a client could choose the value of %c.
-        guard self["pg_aclquery"] != nil, listener.usesIdentity || listener.usesNameAsID else {
-            return
-        }
-        let name = listener.usesIdentity ? "use_identity_as_username" : "use_username_as_clientid"
+        // A login by certificate would get no rules.
+        guard self["pg_aclquery"] != nil, listener.usesIdentity else { return }
         throw listener.finding(
-            "has \(name), with which Apus cannot enforce the rules in the database",
+            "has use_identity_as_username, with which Apus cannot enforce the rules in the "
+                + "database",
             "migrate a copy of the configuration without the listener or that option")
     }
 

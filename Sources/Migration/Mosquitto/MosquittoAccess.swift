@@ -41,7 +41,7 @@ struct MosquittoAccess {
         rules = try merged.write(refusals: refusals, to: &output)
         // mosquitto never disconnects a client for a denied publish, whatever has denied it.
         output.set("authorisation.deniedPublish", "drop")
-        for listener in chosen { try noteDifferences(of: listener, files, to: &output) }
+        for listener in chosen { noteDifferences(of: listener, files, to: &output) }
     }
 
     /// Set if the assumed version admits nobody at all, so that it cannot be the one in use.
@@ -146,8 +146,7 @@ struct MosquittoAccess {
         }
         return listeners.flatMap { listener -> [String] in
             let strangers = listener.passwordPath.flatMap { users.strangers[$0] } ?? []
-            let nameless = listener.isOpen && listener.usesNameAsID ? [""] : []
-            return RuleText.conditions(users: strangers + nameless).map {
+            return RuleText.conditions(users: strangers).map {
                 "deny connect \($0) listener=\(listener.name)"
             }
         }
@@ -155,16 +154,7 @@ struct MosquittoAccess {
 
     private func noteDifferences(
         of listener: MosquittoListener, _ files: MosquittoFiles, to output: inout MigratedFiles
-    ) throws {
-        if listener.usesNameAsID, let option = listener.section["use_username_as_clientid"] {
-            // A client could choose the ID that the rules trust.
-            let text = try listener.sources.rules.map { try files.read($0).bytes } ?? []
-            if String(decoding: TextFile.utf8(text), as: UTF8.self).contains("%c") {
-                throw option.omission("replace %c with %u in the rules, and migrate again")
-            }
-            output.shutOut.add(
-                option.omission("a client finds its session only if its ID is its user"))
-        }
+    ) {
         if var doubt = listener.versionDoubt {
             doubt.remedy = "2.0 is assumed; for another version, give --mosquitto-version"
             output.shutOut.add(doubt)

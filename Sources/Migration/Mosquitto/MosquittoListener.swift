@@ -170,6 +170,7 @@ struct MosquittoListener {
         output.set(prefix + "kind", try kind())
         output.set(prefix + "address", (address?.description ?? "").quotedForJSON)
         output.set(prefix + "connectTimeout", MosquittoDefaults.connectTimeout)
+        if usesNameAsID { output.set(prefix + "userAsClientID", true) }
         if try kind() == "tls" {
             output.set(prefix + "alpn", list: MosquittoDefaults.applicationProtocols)
         }

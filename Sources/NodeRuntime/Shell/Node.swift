@@ -19,6 +19,7 @@ package struct NodeOptions: Sendable {
         package var name: String
         package var socket: ListenerOptions
         package var tenant: TenantName?
+        package var takesUserAsClientID = false
         /// Set on WebSocket listeners.
         package var upgrade: UpgradeOptions?
         /// The time allowed from accept to the end of CONNECT, including the PROXY header, TLS

@@ -142,6 +142,7 @@ extension NodeOptions.Listener {
         socket.handshakeTime = configuration.connectTimeout
         self.init(
             name: configuration.name, socket: socket, tenant: TenantName(configuration.tenant))
+        takesUserAsClientID = configuration.takesUserAsClientID
         connectTimeout = configuration.connectTimeout
         limits = ListenerLimits(configuration)
         if configuration.kind.isWebSocket {

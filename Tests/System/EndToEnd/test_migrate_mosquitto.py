@@ -269,7 +269,7 @@ class AccessTests(MigrationTest):
                 client.subscribe("a")
         self.connect(port=local).publish("a", "queued")
         self.migrate()
-        self.assertEqual(self.connect("ann", "eve").code, 0x85)
+        self.assertEqual([self.connect("ann", "eve").code, self.connect("ann", port=local).code], [0, 0x85])
         for session in sessions:
             self.assertEqual(payloads(self.connect(*session, clean=False), 1), [b"queued"])
 
@@ -283,8 +283,30 @@ class AccessTests(MigrationTest):
             client.subscribe("a")
         self.connect(port=local).publish("a", "queued")
         self.migrate()
-        self.assertEqual(self.connect("ann", "eve").code, 0x85)
+        self.assertEqual([self.connect("ann", "eve", port).code for port in (self.old, local)], [0, 0x85])
         self.assertEqual(payloads(self.connect("ann", "ann", clean=False), 1), [b"queued"])
+
+    def test_devices_with_one_fixed_client_id_find_their_sessions(self):
+        users = [f"plug-{number}" for number in range(5)]
+        self.write("passwd", passwords("app", *users))
+        self.write("acl", "pattern read to/%c\nuser app\ntopic #\n")
+        self.configure("password_file passwd", "acl_file acl", "use_username_as_clientid true")
+        self.old.start()
+        for user in users:
+            with self.connect("plug", user, clean=False) as plug:
+                plug.subscribe("to/+")
+        app = self.connect("app", "app")
+        for user in users:
+            app.publish(f"to/{user}", user)
+        self.assertNotIn("use_username_as_clientid", self.migrate())
+        plugs = [self.connect("plug", user, clean=False) for user in users]
+        self.assertEqual([payloads(plug, 1) for plug in plugs], [[user.encode()] for user in users])
+        self.assertEqual([plug.is_connected() for plug in plugs], [True] * 5)
+
+    def test_a_name_as_client_id_refuses_a_client_without_a_name(self):
+        self.configure("allow_anonymous true", "use_username_as_clientid true")
+        self.migrate("--no-database")
+        self.assertEqual([self.connect("plug", user).code for user in (None, "ann")], [0x87, 0])
 
     def test_the_chain_comes_from_the_cafile_also_after_a_renewal(self):
         def renew(name):
@@ -311,7 +333,7 @@ class AccessTests(MigrationTest):
                 "acl_file pasted": "pasted:1: has a no-break",
                 "plugin /lib/go-auth.so": "conf:5: plugin may restrict access", "clientid_prefixes a": "may restrict",
                 "acl-file acl": "did you mean 'acl_file'?", "acl_file absent": "--root", "psk_hint a": "no other",
-                "allow_anonymous no": "invalid value", "acl_file acl\nuse_username_as_clientid true": "replace %c",
+                "allow_anonymous no": "invalid value",
                 "certfile acl\nkeyfile acl": "Apus refuses", "certfile acl": "conf:5: certfile comes without"}.items():
             self.configure(lines)
             self.assert_refused(text, "--no-database", "--mosquitto-version", "2.0.11")

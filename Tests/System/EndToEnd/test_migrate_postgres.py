@@ -59,6 +59,12 @@ class PostgresMigrationTests(MigrationTest):
         for action in client.publish, client.subscribe:
             self.assertEqual([action(f"site/{n}/a") < 0x80 for n in (1, 5000, 5001)], [True, True, False])
 
+    def test_a_name_as_client_id_is_converted(self):
+        self.go_auth("use_username_as_clientid true")
+        self.migrate("--no-database")
+        self.assertEqual(self.connect("fixed", "root").code, 0)
+        self.assertEqual([item["clientID"] for item in self.node.api("GET", "/sessions").json["items"]], ["root"])
+
     def test_disabled_superusers_stay_disabled(self):
         self.go_auth("auth_opt_disable_superuser true")
         self.migrate("--no-database")
@@ -68,7 +74,7 @@ class PostgresMigrationTests(MigrationTest):
         self.write("acl", "topic read a\n")
         cases = {"auth_opt_check_prefix true": "check_prefix", "auth_opt_pg_register user": "pg_register",
                  "auth_opt_use_clientid_as_username true": "use_clientid", "auth_opt_backends mysql": "may restrict",
-                 "acl_file acl": "beside go-auth", "use_username_as_clientid true": "cannot enforce",
+                 "acl_file acl": "beside go-auth",
                  "auth_plugin /other/go-auth.so": "may restrict", "auth_opt_pg_userquery SELECT $3": "the query"}
         for line, text in cases.items():
             with self.subTest(line):

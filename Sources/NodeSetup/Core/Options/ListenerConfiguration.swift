@@ -66,6 +66,8 @@ package struct ListenerConfiguration: Equatable, Sendable {
     package var tenant = ""
     /// The login methods. If empty, `authentication.order` applies.
     package var authentication: [Configuration.AuthenticationMethod] = []
+    /// Whether each client's user replaces the client ID that it has sent.
+    package var takesUserAsClientID = false
     /// Not an option. `OpenListeners` sets it to replace `authentication.anonymous`, which counts
     /// only if the listener has methods of its own.
     var anonymous: Configuration.AnonymousAccess?

@@ -11,7 +11,7 @@ struct OpenListeners {
     private static let loginOptions = OptionTable.listenerRows.filter {
         [
             "kind", "tenant", "clientCertificate", "proxyProtocol", "proxyCertificate",
-            "trustedNetworks", "trustedForwarders", "origins",
+            "trustedNetworks", "trustedForwarders", "origins", "userAsClientID",
         ].contains($0.name)
     }
 

@@ -25,6 +25,9 @@ extension OptionTable {
             "password, store, certificate, jwt, http, postgres, anonymous", .reload,
             "Authentication methods for this listener, in place of `authentication.order`.",
             print: \.rawValue, parse: { .init(rawValue: $0) }),
+        .flag(
+            "userAsClientID", \.takesUserAsClientID, .restart,
+            "Replace each client's ID with its user, and refuse a client that has no user."),
         .integer(
             "backlog", \.backlog, 1...65_535, .restart,
             "Length of the kernel's accept queue (listen backlog)."),
