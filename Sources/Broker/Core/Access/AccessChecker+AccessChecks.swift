@@ -99,11 +99,11 @@ extension AccessChecker {
     /// A delivery cannot wait for an asynchronous response. Without an immediate verdict, the check
     /// counts as failed.
     func authorizeDeliveryNow(
-        _ topic: String, _ qos: QoS, _ access: AccessState, _ session: SessionHandle
+        _ topic: String, _ qos: QoS, _ access: AccessState, mayAsk: Bool, _ session: SessionHandle
     ) -> Bool {
         let action = AccessAction.receive(topic: topic, qos: qos.rawValue)
         if case .denied? = access.deliveryRules?.judge(action, of: access.identity) { return false }
-        return !access.asksDeliveries || isAllowedNow(action, access, session)
+        return !access.asksDeliveries || !mayAsk || isAllowedNow(action, access, session)
     }
 
     func isAllowedNow(

@@ -132,21 +132,22 @@ extension AccessChecker {
         return true
     }
 
-    /// Checks a message that the client gets through a group or a replay.
+    /// Whether the client may read a topic. `prefix` is that of its group or replay, if it has one.
+    /// Without `mayAsk`, an authorizer that decides on each delivery is assumed to allow it.
     func authorizeDelivery(
-        of name: UnsafeRawBufferPointer, through kind: @autoclosure () -> ParsedTopic.Kind,
-        _ qos: QoS, _ session: SessionHandle
+        of name: UnsafeRawBufferPointer, through prefix: @autoclosure () -> ParsedTopic.Kind? = nil,
+        _ qos: QoS, mayAsk: Bool = true, _ session: SessionHandle
     ) -> Bool {
-        guard authorizeDelivery(of: name, qos, session) else { return false }
+        guard authorizeTopic(name, qos, mayAsk: mayAsk, session) else { return false }
         guard session.pointee.flags.contains(.checksDelivery),
-            session.pointee.access?.rules?.deniesPrefixes == true
+            session.pointee.access?.rules?.deniesPrefixes == true, let prefix = prefix()
         else { return true }
-        return permits(.receive, ParsedTopic(Array(name), kind()), qos, session)
+        return permits(.receive, ParsedTopic(Array(name), prefix), qos, session)
     }
 
-    func authorizeDelivery(of name: UnsafeRawBufferPointer, _ qos: QoS, _ session: SessionHandle)
-        -> Bool
-    {
+    private func authorizeTopic(
+        _ name: UnsafeRawBufferPointer, _ qos: QoS, mayAsk: Bool, _ session: SessionHandle
+    ) -> Bool {
         guard isUpToDate(session) else { return false }
         guard session.pointee.flags.contains(.checksDelivery),
             let access = session.pointee.access
@@ -154,7 +155,8 @@ extension AccessChecker {
         if access.reviewedFilters?.withholds(name) == true { return false }
         guard let permissions = access.permissions else {
             return !access.isAsked
-                || authorizeDeliveryNow(String(decoding: name, as: UTF8.self), qos, access, session)
+                || authorizeDeliveryNow(
+                    String(decoding: name, as: UTF8.self), qos, access, mayAsk: mayAsk, session)
         }
         chargeCheck(of: permissions)
         let topic = RawSpan(_unsafeBytes: name)

@@ -17,6 +17,27 @@ extension AccessChecker {
             services.options.configurationStore?.snapshot)
     }
 
+    /// A member's filter as the rules see it.
+    func parsedFilter(of membership: GroupMembership, _ session: SessionHandle) -> ParsedTopic {
+        let parsed =
+            membership.restriction.parsedFilter
+            ?? syntax(of: session.pointee.tenant).parse(sharedName: membership.filter)
+        membership.restriction.parsedFilter = parsed
+        return parsed
+    }
+
+    /// The prefix of a member's filter; nil without a membership.
+    func prefix(of membership: GroupMembership?, _ session: SessionHandle) -> ParsedTopic.Kind? {
+        membership.map { parsedFilter(of: $0, session).kind }
+    }
+
+    /// Whether the rules have been found to refuse the shared subscription in this slot.
+    @inline(__always)
+    func isRevokedMember(_ session: SessionHandle, slot: UInt32) -> Bool {
+        session.pointee.flags.contains(.checksDelivery)
+            && session.pointee.cold?.share?.isRevoked(slot: slot) == true
+    }
+
     /// Tells the operator once that a client uses a prefix which its tenant lacks.
     @discardableResult
     func allowsExtendedTopic(_ name: some Collection<UInt8>, _ session: SessionHandle) -> Bool {

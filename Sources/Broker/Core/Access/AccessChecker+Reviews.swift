@@ -28,27 +28,49 @@ extension AccessChecker {
         updateDeliveryChecks(session)
     }
 
-    /// Whether a pushed entry must wait, because only a removed subscription can have queued it.
-    /// Starts the review of its topic.
+    /// Ends the review when the first entry arrives that was queued for this connection.
+    @inline(__always)
+    func recordPush(of sequence: UInt64, _ session: SessionHandle) {
+        if session.pointee.flags.contains(.checksDelivery) { passLeftovers(sequence, session) }
+    }
+
     @inline(never)
-    func holdsForReview(_ entry: PushedEntry, _ session: SessionHandle) -> Bool {
-        guard let reviewed = session.pointee.access?.reviewedFilters, !entry.flags.owesPubrel
-        else { return false }
-        if case .before(let firstLive) = reviewed.leftovers, entry.sequence >= firstLive {
-            reviewed.leftovers = .none
-            endReview(session)
-        }
-        guard reviewed.leftovers.includes(entry.sequence) else { return false }
-        let message = Message(record: entry.record, tenant: session.pointee.tenant)
+    private func passLeftovers(_ sequence: UInt64, _ session: SessionHandle) {
+        guard let reviewed = session.pointee.access?.reviewedFilters,
+            case .before(let firstLive) = reviewed.leftovers, sequence >= firstLive,
+            session.pointee.stored?.awaitsReview != true
+        else { return }
+        reviewed.leftovers = .none
+        endReview(session)
+    }
+
+    /// The topic about which the authorizer must be asked, if only a removed subscription can have
+    /// caused this message.
+    func unreviewedTopic(of message: inout Message, sequence: UInt64, _ session: SessionHandle)
+        -> [UInt8]?
+    {
+        guard let reviewed = session.pointee.access?.reviewedFilters,
+            reviewed.leftovers.includes(sequence)
+        else { return nil }
         var topics = [Array(message.topicName)]
         if QueueRole(message.publisher).publishesReplays {
             let origin = ReplayFilter.origin(of: message)
             topics = [origin.streamTopic ?? [], origin.inner]
         }
-        guard let topic = topics.first(where: { !reviewed.covers($0) }) else { return false }
-        let qos = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
-        reviewed.reviewTopic(SubscribedFilter(bytes: topic, qos: qos, isTopic: true))
-        return true
+        return topics.first { !reviewed.covers($0) }
+    }
+
+    /// Asks about the topic of an entry that waits, unless a review is running. The session's
+    /// deliveries resume with the response, perhaps before this returns.
+    @inline(never)
+    func reviewTopic(
+        of message: inout Message, sequence: UInt64, _ qos: QoS, _ session: SessionHandle
+    ) {
+        guard session.pointee.stored?.awaitsReview != true,
+            let topic = unreviewedTopic(of: &message, sequence: sequence, session)
+        else { return }
+        session.pointee.access?.reviewedFilters?
+            .reviewTopic(SubscribedFilter(bytes: topic, qos: qos, isTopic: true))
     }
 
     /// Whether the authorizer must be asked. One that applies the rules itself would deny the whole

@@ -49,7 +49,7 @@ extension Deliverer {
                 outputDrained(session.index)
             }
         }
-        services.sharedRecords.purge()
+        services.sharedRecords.removeUnused()
         services.publishMemory(isReview: true)
     }
 

@@ -1,26 +1,20 @@
 import Base
 import MQTT
-import Policy
 
 /// Removes a client's mount point from what it receives. `AccessChecker+Mounts` adds it.
 extension Deliverer {
-    /// Returns the result of `write`, or false if the message was dropped because it is outside the
-    /// mount point. `PREFIX/#` also matches the parent level, and an imported subscription or that
-    /// of another user's session can match anything.
+    /// Calls `body` with the topic and the properties as the client sees them. The verdict must
+    /// have found the message within the mount point.
     @inline(never)
-    func withUnmounted(
+    func withUnmounted<Result>(
         _ message: inout Message, _ session: SessionHandle,
-        _ write: (inout Message, MessageHead) -> Bool
-    ) -> Bool {
+        _ body: (inout Message, MessageHead) -> Result
+    ) -> Result {
+        guard let mountPoint = services.sessions.mounts[session] else {
+            return body(&message, message.head)
+        }
         let name = message.topicName
         let start = ReplayFilter.prefixSize(of: message)
-        guard let mountPoint = services.sessions.mounts[session],
-            mountPoint.contains(UnsafeRawBufferPointer(rebasing: name[start...]))
-        else {
-            let cause = EventCause("the topic is outside the client's mount point", "MountPoints")
-            services.drop(.noSubPermission, message, session, because: cause)
-            return false
-        }
         let count = name.count - mountPoint.prefix.count
         var head = ByteWriter(capacity: 2 + count + message.forwarded.count)
         head.append(bigEndian: UInt16(count))
@@ -33,7 +27,7 @@ extension Deliverer {
         }
         return head.withSpan { span in
             let bytes = span.borrowedBytes
-            return write(
+            return body(
                 &message,
                 MessageHead(
                     topic: .init(rebasing: bytes[..<(2 + count)]),

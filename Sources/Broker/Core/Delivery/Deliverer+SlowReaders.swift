@@ -7,30 +7,21 @@ import Policy
 /// A backlog beyond `burstBytesMin` uses only spare memory, and at most as much as is still spare.
 /// One slow reader therefore leaves room for the bursts of others.
 extension Deliverer {
-    /// Drops a QoS 0 message if the client has too much unread output, and returns true if it did.
+    /// Whether the client has too much unread output for a further QoS 0 message.
     @inline(__always)
-    func isTooSlow(_ message: borrowing Message, _ qos: QoS, _ session: SessionHandle) -> Bool {
-        qos == .atMostOnce && session.pointee.flags.contains(.outputFull)
-            && dropIfTooSlow(message, session)
+    func isTooSlow(_ session: SessionHandle) -> Bool {
+        session.pointee.flags.contains(.outputFull) && exceedsBurst(session)
+    }
+
+    /// Called before a message is written that `isTooSlow` would have stopped.
+    @inline(__always)
+    func allowBurst(_ message: inout Message, _ qos: QoS, _ session: SessionHandle) {
+        guard qos == .atMostOnce, session.pointee.flags.contains(.outputFull) else { return }
+        services.output.allowBurst(adding: message.payload.count, session)
     }
 
     @inline(never)
-    private func dropIfTooSlow(_ message: borrowing Message, _ session: SessionHandle) -> Bool {
-        guard dropsQoS0(session) else {
-            services.output.allowBurst(adding: message.payload.count, session)
-            return false
-        }
-        let tenant = session.pointee.tenant
-        services.reportSlowConsumer(session)
-        services.drop(
-            .slowConsumer, message, session,
-            because: services.output.memory.isFull(tenant)
-                ? services.memoryVerdict(tenant).cause : nil)
-        return true
-    }
-
-    /// Whether the next QoS 0 message for a client with a full output would be dropped.
-    func dropsQoS0(_ session: SessionHandle) -> Bool {
+    private func exceedsBurst(_ session: SessionHandle) -> Bool {
         let tenant = session.pointee.tenant
         // Otherwise the pause might never end.
         if session.pointee.pause.isFor(.outputBacklog) { return true }

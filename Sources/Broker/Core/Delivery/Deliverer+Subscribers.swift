@@ -49,7 +49,8 @@ extension Deliverer {
                 frame = locateFrame(variant, &message, delivery, nil, session)
             }
             guard frame.count <= Int(session.pointee.packetSizeMax) else {
-                dropOversize(message, session)
+                deliver(&message, to: subscriber)
+                frame.variant = -1
                 continue
             }
             frame.copy(to: services.output.reserve(frame.count, session))

@@ -5,17 +5,17 @@ import KV
 import MQTT
 import Policy
 
-/// The member side of shared subscriptions: joining a group, sending to a member, and returning
+/// The member side of shared subscriptions: joining a group, granting it credit, and returning
 /// messages to the group when the member's connection ends.
 ///
 /// ```
-///   publisher --------------------> transient member with room   direct: kept until PUBACK
+///   publisher --------------------> transient member with room   assigned: kept until PUBACK
 ///       \--> group's inbox -lease-> transient member   QoS 1: sent; QoS 2: taken, sent
 ///                         \-lease-> persistent member  QoS 1: sent; QoS 2: taken, then
 ///                                                      inserted into its own inbox
 /// ```
 /// A lease ends with the client's acknowledgement. When a connection ends, its QoS 1 leases and the
-/// leases that it has not taken go to other members. Messages that it received directly go into the
+/// leases that it has not taken go to other members. Messages that were assigned to it go into the
 /// group's inbox, except QoS 2 messages that were already sent [MQTT-4.8.2-4] to [MQTT-4.8.2-6].
 ///
 /// A session that unsubscribes stays a member until its leases have ended. It reports itself as
@@ -400,159 +400,5 @@ extension GroupHandler {
             guard let page = response.flatMap(SubscriptionsResponse.decode) else { return }
             services.withSession(ref) { handle(page, $0) }
         }
-    }
-
-    // MARK: Direct deliveries
-
-    /// Delivers a message to one member on this worker. Returns false if the member has gone, is
-    /// about to be disconnected, may not read the message, or has no room. With `mayQueue`, the
-    /// member queues a message that cannot be sent yet.
-    func deliverToMember(
-        _ message: inout Message, _ token: FilterToken, mayQueue: Bool
-    ) -> Bool {
-        guard let subscriber = services.filters.subscribers(token).first else { return false }
-        let session = services.sessions[subscriber.session]
-        guard session.pointee.phase == .live,
-            let share = session.pointee.cold?.share,
-            let membership = share.membership(slot: token.slot),
-            !accessChecker.isAccessRevoked(session)
-        else { return false }
-        let delivery = membership.delivery(message.qos, retain: message.retain)
-        if session.pointee.mayNotReadAll,
-            !mayRead(message, delivery.qos, membership, session)
-        {
-            return false
-        }
-        deliverer.beginMessage()
-        deliverer.shareFrames(false)
-        if delivery.qos == .atMostOnce {
-            deliverer.deliver(&message, delivery, to: session)
-            return true
-        }
-        let record = message.record()
-        let hasRoom =
-            router.canSendNow(session)
-            || mayQueue
-                && services.tenants.queuePolicy(session.pointee.tenant).accepts(
-                    session, adding: record.count)
-        guard hasRoom else { return false }
-        guard deliverer.permitsDelivery(message, delivery.qos, session) else { return true }
-        if session.pointee.flags.contains(.metersFanOut), services.exceedsFanOut(message, session) {
-            return true
-        }
-        record.retain()
-        let flight = SharedInFlightMessage(
-            membership: membership, sequence: 0, qos: delivery.qos, record: record)
-        send(&message, delivery, flight, share, session)
-        if !session.pointee.windows.queue.isEmpty {
-            deliverer.delayPublisherIfNearlyFull(message, session)
-        }
-        return true
-    }
-
-    func send(
-        _ message: inout Message, _ delivery: Delivery, _ flight: SharedInFlightMessage,
-        _ share: ShareState, _ session: SessionHandle
-    ) {
-        guard router.canSendNow(session) else {
-            flight.record.retain()
-            services.output.memory.recordEnqueued(flight.record, session.pointee.tenant)
-            session.pointee.windows.enqueue(
-                QueuedMessage(
-                    record: flight.record, qos: delivery.qos, retain: delivery.retain,
-                    subscriptionIDs: delivery.subscriptionIDs, flight: share.addWaiting(flight)))
-            services.metrics[.queued] &+= 1
-            return
-        }
-        sendShared(&message, delivery, flight, share, session)
-    }
-
-    /// Sends a shared message to a member. The send window and the socket must have room.
-    func sendShared(
-        _ message: inout Message, _ delivery: Delivery, _ flight: SharedInFlightMessage,
-        _ share: ShareState, _ session: SessionHandle
-    ) {
-        var delivery = delivery
-        if let stored = session.pointee.stored {
-            delivery.packetID = session.pointee.openLeased(stored)
-            guard deliverer.write(&message, delivery, to: session) else {
-                session.pointee.finishLeased(delivery.packetID, stored)
-                return services.groupAcknowledgements.finish(flight)
-            }
-            share.leased[delivery.packetID] = flight
-            share.markFullIfOutOfIDs(session)
-            return
-        }
-        let sequence = session.pointee.windows.outbound.next
-        delivery.packetID = session.pointee.windows.openOutbound(delivery.qos)
-        guard deliverer.write(&message, delivery, to: session) else {
-            session.pointee.windows.cancelNewestOutbound()
-            return services.groupAcknowledgements.finish(flight)
-        }
-        if flight.sequence != 0 {
-            share.flights[sequence] = flight
-        } else if flight.qos == .atLeastOnce {
-            router.keep(
-                SharedInFlightBatch(
-                    membership: flight.membership, first: sequence, count: 1,
-                    block: flight.record, isRecord: true), share, session)
-        } else {
-            // A direct QoS 2 message must not go to another member once it has been sent
-            // [MQTT-4.8.2-5].
-            services.groupAcknowledgements.finish(flight)
-        }
-    }
-
-    /// Releases the kept messages that the member has acknowledged. `count` is the number of new
-    /// acknowledgements.
-    func endRuns(_ count: Int, _ share: ShareState, _ session: SessionHandle) {
-        share.endRuns(before: session.pointee.windows.outbound.base, acknowledged: count)
-        if share.backlog.isAnnounced, !share.backlog.exists(session, now: services.now) {
-            router.announce(.backlogEnded, to: share.backlog.takeNotified())
-        }
-        if session.pointee.flags.contains(.sharesFull) {
-            share.refreshIsFull(session, services.tenants.queuePolicy(session.pointee.tenant))
-        }
-    }
-
-    /// Handles a persistent session's PUBACK for a message leased from a group. Returns false if
-    /// the PUBACK is for no such message.
-    func finishLeased(_ packetID: UInt16, isRefused: Bool, _ session: SessionHandle) -> Bool {
-        guard let share = session.pointee.cold?.share, let stored = session.pointee.stored,
-            let flight = share.leased.removeValue(forKey: packetID)
-        else { return false }
-        session.pointee.finishLeased(packetID, stored)
-        share.finishedLeaseCount &+= 1
-        session.pointee.windows.recordFinished(1, now: services.now)
-        flight.membership.finishedCount += 1
-        if flight.sequence != 0 {
-            flight.membership.finished.messages += 1
-            flight.membership.finished.bytes += flight.record.count
-        }
-        if session.pointee.flags.contains(.sharesFull) {
-            share.refreshIsFull(session, services.tenants.queuePolicy(session.pointee.tenant))
-        }
-        if isRefused {
-            finishRefused(flight, session)
-        } else {
-            services.groupAcknowledgements.finish(flight)
-        }
-        return true
-    }
-
-    /// Finishes a shared message that the client has acknowledged. Returns whether it was leased.
-    @discardableResult
-    func finishFlight(
-        _ sequence: UInt64, isRefused: Bool = false, _ share: ShareState, _ session: SessionHandle
-    ) -> Bool {
-        endRuns(1, share, session)
-        guard let flight = share.flights.removeValue(forKey: sequence) else { return false }
-        flight.membership.finishedCount += 1
-        if isRefused {
-            finishRefused(flight, session)
-        } else {
-            services.groupAcknowledgements.finish(flight)
-        }
-        return true
     }
 }

@@ -9,39 +9,33 @@ import Policy
 ///
 /// | the message came | the member |
 /// |---|---|
-/// | directly | does not accept it, and it goes to the group's inbox |
+/// | assigned, or directly | does not accept it, and it goes to the group's inbox |
 /// | as a lease | refuses it in a credit message, and is not offered it again |
 /// | from the inbox, unlogged | returns it, or drops it if the inbox knew of its restriction |
 /// | through its own queue (`$oshare`) | returns it to the group's inbox |
 extension GroupHandler {
-    /// Whether a member may read a message. Unlike `permitsDelivery`, this drops nothing. A denial
-    /// is reported to the group's inbox at the end of the turn.
-    func mayRead(
-        _ message: borrowing Message, _ qos: QoS, _ membership: GroupMembership,
-        _ session: SessionHandle
-    ) -> Bool {
-        guard !accessChecker.isAccessRevoked(session) else { return false }
-        guard session.pointee.mayNotReadAll else { return true }
-        let isAllowed =
-            services.sessions.mounts[session]?.contains(message.topicName) != false
-            && accessChecker.authorizeDelivery(
-                of: message.topicName, through: parsedFilter(of: membership, session).kind, qos,
-                session)
-        if !isAllowed,
-            membership.restriction.level == .full
-                || membership.restriction.isOutdated(session.pointee.access)
-        {
-            reviewAccess(membership, ifSubscribable: .partial, session)
-        }
-        return isAllowed
+    /// The verdict on a message that the member gets from its group.
+    @inline(__always)
+    func verdict(
+        on message: inout Message, _ delivery: Delivery, by way: DeliveryWay,
+        for membership: GroupMembership, _ session: SessionHandle
+    ) -> DeliveryVerdict {
+        let verdict = deliverer.verdict(
+            on: &message, delivery, by: way, for: session,
+            through: accessChecker.prefix(of: membership, session))
+        // A client whose login is revoked is about to leave the group.
+        if let denial = verdict.denial, denial != .loginRevoked { restrict(membership, session) }
+        return verdict
     }
 
-    func parsedFilter(of membership: GroupMembership, _ session: SessionHandle) -> ParsedTopic {
-        let parsed =
-            membership.restriction.parsedFilter
-            ?? accessChecker.syntax(of: session.pointee.tenant).parse(sharedName: membership.filter)
-        membership.restriction.parsedFilter = parsed
-        return parsed
+    /// Tells the group's inbox at the end of the turn that the member may not read every message.
+    @inline(never)
+    private func restrict(_ membership: GroupMembership, _ session: SessionHandle) {
+        guard
+            membership.restriction.level == .full
+                || membership.restriction.isOutdated(session.pointee.access)
+        else { return }
+        reviewAccess(membership, ifSubscribable: .partial, session)
     }
 
     /// Determines a member's level of access under the current rules and the review of its
@@ -55,67 +49,44 @@ extension GroupHandler {
         let isAllowed =
             session.pointee.access?.reviewedFilters?.denies(filter) != true
             && accessChecker.permits(
-                .subscribe, parsedFilter(of: membership, session), qos, session)
+                .subscribe, accessChecker.parsedFilter(of: membership, session), qos, session)
         membership.restriction.setLevel(isAllowed ? level : .revoked, under: session.pointee.access)
         services.groupAcknowledgements.mark(membership)
     }
 
-    /// Gives a message from the group's inbox back, or drops it, if the member may not read it or
-    /// is not subscribed. Returns whether it did.
-    func refusesLease(
-        _ entry: PushMessage.Entry, _ qos: QoS, _ membership: GroupMembership,
+    /// Gives a message from the group's inbox back, or drops it, because the member may not read it
+    /// or is not subscribed.
+    @inline(never)
+    func refuseLease(
+        _ message: inout Message, _ entry: PushMessage.Entry, _ membership: GroupMembership,
         _ session: SessionHandle
-    ) -> Bool {
-        let isUnlogged = entry.sequence == 0
-        guard isUnlogged || !membership.held.contains(entry.sequence)
-        else { return false }
-        return entry.record.withUnsafeBytes { record in
-            let message = Message(record: record, tenant: session.pointee.tenant)
-            if membership.isGranted, mayRead(message, qos, membership, session) { return false }
-            if isUnlogged, entry.flags.isRedelivery, !membership.isGranted {
-                services.drop(.groupUnavailable, message, session)
-            } else if isUnlogged, entry.flags.isRedelivery {
-                // No member has more access. `deliver` would miss a rule that denies the group.
-                services.isolation.recordDenial(of: message, to: session, now: services.now)
-                services.drop(.noSubPermission, message, session)
-            } else if isUnlogged {
-                // The inbox must know of the restriction before it chooses a member again.
-                grantGroupCredit(membership, session)
-                router.returnUnlogged(record, membership.group.clientID)
-            } else {
-                membership.restriction.refuse(entry.sequence)
-                services.groupAcknowledgements.mark(membership)
-            }
-            return true
+    ) {
+        if entry.sequence != 0 {
+            membership.restriction.refuse(entry.sequence)
+            services.groupAcknowledgements.mark(membership)
+        } else if !entry.flags.isRedelivery {
+            // The inbox must know of the restriction before it chooses a member again.
+            grantGroupCredit(membership, session)
+            entry.record.withUnsafeBytes { router.returnUnlogged($0, membership.group.clientID) }
+        } else if membership.isGranted {
+            // The inbox knew of the restriction, so no member has more access.
+            deliverer.drop(&message, for: .denied, session)
+        } else {
+            services.drop(.groupUnavailable, message, session)
         }
     }
 
-    /// Gives a message back that was waiting in the connection's queue when the rules changed, if
-    /// the member may no longer read it. Returns whether it did.
-    @inline(never)
-    func returnIfDenied(
-        _ message: borrowing Message, _ queued: QueuedMessage, _ session: SessionHandle
+    /// Returns an entry of a persistent member's own queue, which the member may not read, to the
+    /// ordered group that it came from. Returns false if it must be dropped instead.
+    func returnDenied(
+        _ message: inout Message, _ entry: PushedEntry, to membership: GroupMembership,
+        _ session: SessionHandle
     ) -> Bool {
-        guard let membership = session.pointee.cold?.share?.membership(ofWaiting: queued.flight),
-            !mayRead(message, queued.qos, membership, session)
-        else { return false }
-        CoverageMark.waitingMessageReturned.reach()
-        returnQueuedToGroup(queued.flight, session)
-        return true
-    }
-
-    /// Returns an entry of a persistent member's own queue to the ordered group that it came from,
-    /// if the member may not read it. Returns whether it did.
-    func returnIfDenied(
-        _ message: inout Message, _ entry: PushedEntry, mark: UInt32, _ session: SessionHandle
-    ) -> Bool {
-        let qos = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
         // Only QoS 1 may go to another member if this one may have received it [MQTT-4.8.2-5].
-        guard session.pointee.mayNotReadAll,
-            !entry.flags.isRedelivery || qos == .atLeastOnce, !router.hasTooManyReturns,
-            let membership = session.pointee.cold?.share?.membership(mark: mark),
-            !mayRead(message, qos, membership, session)
+        guard !entry.flags.isRedelivery || entry.flags.level == .atLeastOnce,
+            !router.hasTooManyReturns
         else { return false }
+        restrict(membership, session)
         if entry.sequence == 0 {
             grantGroupCredit(membership, session)
             router.returnUnlogged(entry.record, membership.group.clientID)
@@ -124,10 +95,4 @@ extension GroupHandler {
         }
         return true
     }
-}
-
-extension Session {
-    /// Whether its rules or its mount point can keep a message of a group from it.
-    @inline(__always)
-    var mayNotReadAll: Bool { flags.contains(.checksDelivery) || isMounted }
 }

@@ -31,11 +31,6 @@ extension GroupHandler {
             guard let share = session.pointee.cold?.share,
                 let membership = share.membership(group: push.group)
             else { return }
-            // The client is no longer authorized. Disconnecting it passes its leases to other
-            // members.
-            guard !accessChecker.isAccessRevoked(session) else {
-                return accessChecker.disconnectUnauthorized(session)
-            }
             if services.clock.readTime >= groupMembers.unfencedUntil,
                 membership.hasKeys(services.options)
             {
@@ -87,25 +82,22 @@ extension GroupHandler {
         {
             return
         }
-        let published = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
+        // A new leader leases a message again while the member has it.
+        guard !membership.held.contains(entry.sequence) else { return }
+        let published = entry.flags.level
         let delivery = membership.delivery(published, retain: entry.flags.retain)
-        if !membership.isGranted || session.pointee.mayNotReadAll,
-            refusesLease(entry, delivery.qos, membership, session)
-        {
-            return
-        }
         let mayRepeat = published == .atLeastOnce || delivery.qos == .atLeastOnce
         let mustTake = !mayRepeat && entry.sequence != 0
         if delivery.qos == .atMostOnce, !mustTake {
-            entry.record.withUnsafeBytes { record in
-                var message = Message(record: record, tenant: session.pointee.tenant)
-                deliverer.deliver(&message, delivery, to: session)
-            }
-            guard entry.sequence != 0 else { return }
-            membership.finishedCount += 1
-            return services.groupAcknowledgements.add(membership, entry.sequence, .acknowledged)
+            return deliverUntaken(entry, delivery, membership, session)
         }
-        guard membership.held.insert(entry.sequence).inserted else { return }
+        // A message that the member has taken can no longer go to another.
+        let isAdmitted = entry.record.withUnsafeBytes {
+            var message = Message(record: $0, tenant: session.pointee.tenant)
+            return admit(&message, entry, delivery, by: .admission, membership, session) != nil
+        }
+        guard isAdmitted else { return }
+        membership.held.insert(entry.sequence)
         membership.leader.recordLease(entry.sequence, isAlone: entry.flags.isRedelivery)
         if entry.flags.isRedelivery, delivery.qos == .atLeastOnce { beginIsolation(share, session) }
         let lease = GroupLease(
@@ -123,6 +115,41 @@ extension GroupHandler {
             settle(lease, isGranted: true)
         } else {
             carryOut(lease, session)
+        }
+    }
+
+    /// Returns the verdict on a lease, or nil if the lease is left to the other members.
+    @inline(__always)
+    private func admit(
+        _ message: inout Message, _ entry: PushMessage.Entry, _ delivery: Delivery,
+        by way: DeliveryWay, _ membership: GroupMembership, _ session: SessionHandle
+    ) -> DeliveryVerdict? {
+        if membership.isGranted {
+            let verdict = verdict(on: &message, delivery, by: way, for: membership, session)
+            guard let denial = verdict.denial else { return verdict }
+            // The end of its connection passes all of its leases on.
+            if denial == .loginRevoked {
+                accessChecker.disconnectUnauthorized(session)
+                return nil
+            }
+        }
+        refuseLease(&message, entry, membership, session)
+        return nil
+    }
+
+    /// Delivers a message with QoS 0 that may be repeated, or that the inbox has not stored.
+    private func deliverUntaken(
+        _ entry: PushMessage.Entry, _ delivery: Delivery, _ membership: GroupMembership,
+        _ session: SessionHandle
+    ) {
+        entry.record.withUnsafeBytes { record in
+            var message = Message(record: record, tenant: session.pointee.tenant)
+            guard let verdict = admit(&message, entry, delivery, by: .lease, membership, session)
+            else { return }
+            deliverer.follow(verdict, &message, delivery, session)
+            guard entry.sequence != 0 else { return }
+            membership.finishedCount += 1
+            services.groupAcknowledgements.add(membership, entry.sequence, .acknowledged)
         }
     }
 
@@ -168,12 +195,7 @@ extension GroupHandler {
         if let incarnation = membership.incarnation, lease.qos == .exactlyOnce {
             return transfer(lease, incarnation)
         }
-        let message = Message(
-            record: lease.record.bytes, tenant: TenantSlot(0), block: lease.record)
-        guard let session = services.find(membership.session), session.pointee.phase == .live,
-            !accessChecker.isAccessRevoked(session),
-            mayRead(message, lease.qos, membership, session)
-        else {
+        guard let session = services.find(membership.session), session.pointee.phase == .live else {
             // Nothing was sent, so the message can go to another member.
             services.groupAcknowledgements.add(membership, lease.sequence, .released)
             return
@@ -198,24 +220,24 @@ extension GroupHandler {
         var message = Message(
             record: lease.record.bytes, tenant: session.pointee.tenant, block: lease.record)
         let delivery = lease.membership.delivery(lease.qos, retain: lease.retain)
+        let verdict = verdict(on: &message, delivery, by: .lease, for: lease.membership, session)
+        guard verdict.denial == nil, let share = session.pointee.cold?.share else {
+            // The rules have changed since the lease came. Nothing was sent, so the message can go
+            // to another member.
+            return services.groupAcknowledgements.add(lease.membership, lease.sequence, .released)
+        }
+        deliverer.beginMessage()
+        deliverer.shareFrames(false)
         if lease.qos == .atMostOnce {
-            deliverer.deliver(&message, delivery, to: session)
+            deliverer.follow(verdict, &message, delivery, session)
             return services.groupAcknowledgements.add(
                 lease.membership, lease.sequence, .acknowledged)
-        }
-        guard let share = session.pointee.cold?.share,
-            deliverer.permitsDelivery(message, lease.qos, session)
-        else {
-            services.groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
-            return
         }
         lease.record.retain()
         let flight = SharedInFlightMessage(
             membership: lease.membership, sequence: lease.sequence, qos: lease.qos,
             record: lease.record)
-        deliverer.beginMessage()
-        deliverer.shareFrames(false)
-        send(&message, delivery, flight, share, session)
+        follow(verdict, &message, delivery, flight, share, session)
     }
 
     /// Inserts a leased QoS 2 message into the member's own inbox, where it is pushed, resumed and

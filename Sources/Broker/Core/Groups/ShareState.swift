@@ -169,8 +169,8 @@ final class GroupMembership {
 /// A message that a transient session received as a shared-group member and has not acknowledged.
 struct SharedInFlightMessage {
     let membership: GroupMembership
-    /// The message's sequence in the group's inbox, or 0 if it was delivered directly. A directly
-    /// delivered message goes to the group's inbox if the connection closes before it is
+    /// The message's sequence in the group's inbox, or 0 if it was assigned to the member. An
+    /// assigned message goes to the group's inbox if the connection closes before it is
     /// acknowledged [MQTT-4.8.2-4].
     let sequence: UInt64
     let qos: QoS
@@ -178,7 +178,7 @@ struct SharedInFlightMessage {
     let record: SharedBlock
 }
 
-/// QoS 1 messages that were delivered directly to a transient session and are consecutive in its
+/// QoS 1 messages that were assigned to a transient session and are consecutive in its
 /// outbound window. They are kept until all of them are acknowledged. If the connection closes
 /// first, the unacknowledged ones go to the group's inbox [MQTT-4.8.2-4].
 struct SharedInFlightBatch {
@@ -361,7 +361,7 @@ final class ShareState {
     /// A transient session's leased messages that are sent but not complete, keyed by outbound
     /// window sequence.
     var flights: [UInt64: SharedInFlightMessage] = [:]
-    /// A transient session's directly delivered messages that are sent but not complete, starting
+    /// A transient session's assigned messages that are sent but not complete, starting
     /// at index `runHead`.
     private var runs: [SharedInFlightBatch] = []
     private var runHead = 0

@@ -10,11 +10,9 @@ import Policy
 protocol UpperLayers: AnyObject {
     // Of `GroupHandler`.
     func deliverToMember(_ message: inout Message, _ token: FilterToken, mayQueue: Bool) -> Bool
-    func returnIfDenied(
-        _ message: inout Message, _ entry: PushedEntry, mark: UInt32, _ session: SessionHandle
-    ) -> Bool
-    func mayRead(
-        _ message: inout Message, through membership: GroupMembership, _ session: SessionHandle
+    func returnDenied(
+        _ message: inout Message, _ entry: PushedEntry, to membership: GroupMembership,
+        _ session: SessionHandle
     ) -> Bool
     func flushAcknowledgements(of membership: GroupMembership)
     func leaveWhenSettled(_ membership: GroupMembership)

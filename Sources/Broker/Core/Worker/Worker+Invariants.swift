@@ -9,6 +9,7 @@ extension Worker {
         var findings = Findings()
         checkSessions(&findings)
         checkPauses(&findings)
+        deliverer.checkInvariants(&findings)
         router.checkInvariants(&findings)
         services.largePackets.checkInvariants(&findings)
         var sentences = findings.sentences

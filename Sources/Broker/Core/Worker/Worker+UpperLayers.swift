@@ -7,17 +7,14 @@ extension Worker: UpperLayers {
         groupHandler.deliverToMember(&message, token, mayQueue: mayQueue)
     }
 
-    func returnIfDenied(
-        _ message: inout Message, _ entry: PushedEntry, mark: UInt32, _ session: SessionHandle
-    ) -> Bool { groupHandler.returnIfDenied(&message, entry, mark: mark, session) }
+    func returnDenied(
+        _ message: inout Message, _ entry: PushedEntry, to membership: GroupMembership,
+        _ session: SessionHandle
+    ) -> Bool { groupHandler.returnDenied(&message, entry, to: membership, session) }
 
     func flushAcknowledgements(of membership: GroupMembership) {
         groupHandler.flushAcknowledgements(of: membership)
     }
-
-    func mayRead(
-        _ message: inout Message, through membership: GroupMembership, _ session: SessionHandle
-    ) -> Bool { groupHandler.mayRead(message, .atLeastOnce, membership, session) }
 
     func leaveWhenSettled(_ membership: GroupMembership) {
         groupHandler.leaveWhenSettled(membership)

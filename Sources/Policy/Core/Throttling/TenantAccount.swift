@@ -81,6 +81,14 @@ package final class TenantAccount: Sendable {
             : takeTotal(resource, amount, limit: limit)
     }
 
+    /// Whether `take` would succeed for a rate. Takes nothing.
+    package func hasRate(_ resource: ResourceType, _ amount: Int, limit: Int, now: Instant) -> Bool
+    {
+        var bucket = TokenBucket()
+        bucket.fullAt = cells.load(Int(resource.rawValue))
+        return bucket.take(amount, TokenRate(perSecond: limit), now: now)
+    }
+
     /// Releases part of a total. Does nothing for a rate, which refills over time.
     package func giveBack(_ resource: ResourceType, _ amount: Int) {
         if resource.isRate { return }

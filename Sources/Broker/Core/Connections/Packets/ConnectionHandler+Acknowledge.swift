@@ -97,9 +97,7 @@ extension ConnectionHandler {
     /// Sends queued messages of a transient session, as far as the send window and the socket
     /// allow.
     func sendQueued(_ session: SessionHandle) {
-        guard !accessChecker.isAccessRevoked(session), session.pointee.phase != .subscribing else {
-            return
-        }
+        guard session.pointee.phase != .subscribing else { return }
         let queuedBefore = session.pointee.windows.queue.count
         defer {
             if session.pointee.flags.contains(.delaysPublishers) {
@@ -117,22 +115,13 @@ extension ConnectionHandler {
             guard stored.waiting.isEmpty else { return }
         }
         while !session.pointee.windows.queue.isEmpty {
-            let first = session.pointee.windows.queue.first
-            let isQoS0 = first.qos == .atMostOnce
-            if isQoS0 ? session.pointee.isOutputFull : services.isOutputBlocked(session) { return }
-            if !isQoS0, !session.pointee.windows.hasSendQuota { return }
-            if first.flight != 0, session.pointee.flags.contains(.sharesFull) { return }
-            let queued = session.pointee.windows.dequeue()
-            services.output.memory.recordDequeued(
-                bytes: queued.record.count, session.pointee.tenant)
-            groupHandler.deliverQueued(queued, session)
-            queued.releaseAll()
+            guard groupHandler.deliverOldestQueued(session) else { return }
         }
         if !session.pointee.flags.contains(.outputFull) {
             services.recordCaughtUp(session)
         }
         if let share = session.pointee.cold?.share, !share.workersNotifiedBusy.isEmpty,
-            router.acceptsDirectMessages(session)
+            router.acceptsAssignedMessages(session)
         {
             router.announceRoom(share)
         }

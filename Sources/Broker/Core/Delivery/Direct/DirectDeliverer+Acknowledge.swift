@@ -144,24 +144,18 @@ extension DirectDeliverer {
     }
 
     /// Takes the packet ID with which an earlier connection got a message [MQTT-4.4.0-1], if it is
-    /// free. The caller must then call `recordResent`.
+    /// free. The PUBACK for that ID then removes the entry with this sequence.
     @inline(never)
-    func reuseID(of mark: DirectMark, _ stored: StoredState, _ session: SessionHandle) -> UInt16? {
+    func reuseID(
+        of mark: DirectMark, for sequence: UInt64, _ stored: StoredState, _ session: SessionHandle
+    ) -> UInt16? {
         CoverageMark.directCopyResent.reach()
         guard !mark.isLost, stored.direct?.oldest == nil, session.pointee.freeLeasedIDs > 1,
             session.pointee.openLeased(mark.packetID, stored)
         else { return nil }
-        return mark.packetID
-    }
-
-    @inline(never)
-    func recordResent(
-        _ packetID: UInt16, _ sequence: UInt64, isSent: Bool, _ stored: StoredState,
-        _ session: SessionHandle
-    ) {
-        guard isSent else { return session.pointee.finishLeased(packetID, stored) }
         // No mark has this serial.
-        flights(of: stored, session).copies[packetID] = .init(
+        flights(of: stored, session).copies[mark.packetID] = .init(
             serial: .max, membership: nil, sequence: sequence)
+        return mark.packetID
     }
 }

@@ -12,9 +12,6 @@ import Policy
 ///
 /// Owned by a `Deliverer`. Bounded by the sessions' `DirectFlights`.
 final class DirectDeliverer {
-    /// The most that a PUBLISH adds to a record: its header, an alias and subscription identifiers.
-    private static var packetOverheadMax: Int { 64 }
-
     let services: WorkerServices
     private let accessChecker: AccessChecker
     private let sendBuffer: SendBuffer
@@ -204,14 +201,46 @@ final class DirectDeliverer {
     @inline(__always)
     private func send(_ message: inout Message, _ arrival: inout Arrival) {
         let session = arrival.session
-        guard hasRoom(session), arrival.sentCount > 0 || !hasOlderMessages(arrival) else {
+        guard arrival.sentCount > 0 || !hasOlderMessages(arrival) else {
             return arrival.refusal = .busy
         }
-        guard accepts(&message, arrival.frame, arrival.membership, session) else {
+        guard arrival.membership?.takesDirectMessages != false else {
             return arrival.refusal = .refused
         }
-        let packetID = session.pointee.openLeased(arrival.stored)
-        write(&message, packetID, arrival.frame, arrival.membership, session)
+        let (identifiers, group) = subscriptions(of: arrival)
+        defer { identifiers.free() }
+        let delivery = Delivery(qos: .atLeastOnce, retain: false, subscriptionIDs: identifiers)
+        let verdict = owner.verdict(
+            on: &message, delivery, by: .direct, for: session,
+            through: accessChecker.prefix(
+                of: arrival.membership ?? session.pointee.membership(mark: group), session))
+        switch verdict {
+        case .send(let permit): write(&message, permit, &arrival)
+        case .wait: arrival.refusal = .busy
+        // Its queue then drops the message, or gives it to another member.
+        case .refuse: arrival.refusal = .refused
+        }
+    }
+
+    /// The identifiers that the client gets, and the `OrderedGroupMark` if the frame has one.
+    @inline(__always)
+    private func subscriptions(of arrival: Arrival) -> (SubscriptionIDs, group: UInt32?) {
+        if let membership = arrival.membership {
+            return (SubscriptionIDs(one: membership.subscriptionID), nil)
+        }
+        return arrival.frame.subscriptionIDs.withUnsafeBufferPointer {
+            var identifiers = $0
+            let group = OrderedGroupMark.remove(from: &identifiers)
+            return (SubscriptionIDs(identifiers), group)
+        }
+    }
+
+    @inline(__always)
+    private func write(_ message: inout Message, _ permit: DeliveryPermit, _ arrival: inout Arrival)
+    {
+        let packetID = arrival.session.pointee.openLeased(arrival.stored)
+        owner.beginMessage()
+        owner.write(&message, permit, packetID: packetID)
         arrival.flights.append(
             DirectFlights.Flight(
                 ticket: arrival.frame.ticket, after: arrival.frame.after, sentAt: services.now,
@@ -247,55 +276,7 @@ final class DirectDeliverer {
         let stored = arrival.stored
         return arrival.membership?.newestPushed ?? stored.cursor < arrival.frame.after
             || !arrival.session.pointee.windows.queue.isEmpty || stored.hasWaiting
-            || stored.isDownloading || stored.awaitsReview || !arrival.flights.copies.isEmpty
-    }
-
-    /// The last leased packet ID is left to the groups, which pause when they have taken it.
-    private func hasRoom(_ session: SessionHandle) -> Bool {
-        session.pointee.windows.hasSendQuota && !session.pointee.isOutputFull
-            && session.pointee.freeLeasedIDs > 1
-    }
-
-    /// False for a message that its queue would drop, or give to another member.
-    private func accepts(
-        _ message: inout Message, _ frame: DirectFrame, _ membership: GroupMembership?,
-        _ session: SessionHandle
-    ) -> Bool {
-        guard message.remainingSeconds(services.messageTime) != 0,
-            message.appendedSize + Self.packetOverheadMax <= Int(session.pointee.packetSizeMax),
-            membership?.takesDirectMessages != false, !accessChecker.isAccessRevoked(session)
-        else { return false }
-        guard session.pointee.mayNotReadAll else { return true }
-        let mark = frame.subscriptionIDs.withUnsafeBufferPointer {
-            var identifiers = $0
-            return OrderedGroupMark.remove(from: &identifiers)
-        }
-        guard
-            let group = membership
-                ?? mark.flatMap({ session.pointee.cold?.share?.membership(mark: $0) })
-        else {
-            return accessChecker.authorizeDelivery(of: message.topicName, .atLeastOnce, session)
-        }
-        return services.callUp { $0.mayRead(&message, through: group, session) }
-    }
-
-    private func write(
-        _ message: inout Message, _ packetID: UInt16, _ frame: DirectFrame,
-        _ membership: GroupMembership?, _ session: SessionHandle
-    ) {
-        let identifiers =
-            membership.map { SubscriptionIDs(one: $0.subscriptionID) }
-            ?? frame.subscriptionIDs.withUnsafeBufferPointer {
-                var identifiers = $0
-                _ = OrderedGroupMark.remove(from: &identifiers)
-                return SubscriptionIDs(identifiers)
-            }
-        defer { identifiers.free() }
-        owner.beginMessage()
-        let delivery = Delivery(
-            qos: .atLeastOnce, retain: false, subscriptionIDs: identifiers, packetID: packetID)
-        let isWritten = owner.write(&message, delivery, to: session)
-        invariant(isWritten, "a direct message was dropped")
+            || stored.isDownloading || !arrival.flights.copies.isEmpty
     }
 
     /// Called for each leg that this worker's publishers send to another worker.

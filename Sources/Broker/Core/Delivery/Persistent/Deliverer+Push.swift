@@ -110,10 +110,6 @@ extension Deliverer {
                 let stored = session.pointee.stored
             else { return }
             services.storageReads.end(session)
-            // The entries stay in the session's queue.
-            guard !accessChecker.isAccessRevoked(session) else {
-                return accessChecker.disconnectUnauthorized(session)
-            }
             let isInOrder = stored.senders.recordPush(from: sender)
             message.forEach { entry in
                 if entry.sequence == 0, !isInOrder {
@@ -128,7 +124,7 @@ extension Deliverer {
                 }
                 if MessageRecord.hasRetainFlag(entry.record), holdsForCheck(entry, stored, session)
                 {
-                    return session.pointee.phase == .live || session.pointee.phase == .subscribing
+                    return session.pointee.phase != .closing
                 }
                 let isLarge = block == nil && entry.record.count >= WorkerLimits.sharedPayloadMin
                 let block =
@@ -137,41 +133,45 @@ extension Deliverer {
                 if let block, let download = makeDownload(entry, block, session) {
                     stored.wait(WaitingPush(entry, nil, download))
                     sendWaiting(stored, session)
-                    return session.pointee.phase == .live
-                } else if !stored.hasWaiting, !stored.isDownloading,
-                    session.pointee.mayPush(entry.sequence, entry.flags),
-                    !session.pointee.flags.contains(.checksDelivery)
-                        || !accessChecker.holdsForReview(entry, session)
-                {
-                    push(entry, block, stored, session)
-                    return session.pointee.phase == .live
-                } else if entry.sequence == 0,
-                    stored.isWaitingFull || services.output.memory.isFull(session.pointee.tenant)
-                {
-                    dropUnsent(entry, session)
-                } else {
-                    block?.retain()
-                    let record = HeldRecord(block ?? SharedBlock.copy(of: entry.record))
-                    services.output.memory.charge(record.block, to: session.pointee.tenant)
-                    stored.wait(WaitingPush(entry, record))
+                    return session.pointee.phase != .closing
                 }
-                return true
+                let isFirst = !stored.hasWaiting && !stored.isDownloading
+                if isFirst, push(entry, block, isWaiting: false, stored, session) {
+                    return session.pointee.phase != .closing
+                }
+                keep(entry, block, stored, session)
+                // That starts the review of its topic, if the entry waits for one.
+                if isFirst { sendWaiting(stored, session) }
+                return session.pointee.phase != .closing
             }
             if stored.bytesPushed >= stored.bytesGranted { markAcknowledging(session) }
         }
     }
 
-    /// Drops a QoS 0 message for a client whose backlog is already too large.
-    private func dropUnsent(_ entry: PushedEntry, _ session: SessionHandle) {
-        services.reportSlowConsumer(session)
-        services.drop(
-            .slowConsumer, Message(record: entry.record, tenant: session.pointee.tenant), session)
-        finishStored(0, size: entry.record.count, session)
+    /// Makes an entry wait. A QoS 0 message that is not stored is dropped instead if the client's
+    /// backlog is already too large.
+    @inline(never)
+    private func keep(
+        _ entry: PushedEntry, _ block: SharedBlock?, _ stored: StoredState,
+        _ session: SessionHandle
+    ) {
+        let tenant = session.pointee.tenant
+        if entry.sequence == 0, stored.isWaitingFull || services.output.memory.isFull(tenant) {
+            services.reportSlowConsumer(session)
+            services.drop(.slowConsumer, Message(record: entry.record, tenant: tenant), session)
+            return finishStored(0, size: entry.record.count, session)
+        }
+        block?.retain()
+        let record = HeldRecord(block ?? SharedBlock.copy(of: entry.record))
+        services.output.memory.charge(record.block, to: tenant)
+        stored.wait(WaitingPush(entry, record))
     }
 
     func sendWaiting(_ stored: StoredState, _ session: SessionHandle) {
         while let entry = stored.waiting.first, session.pointee.phase == .live,
-            !stored.isDownloading, session.pointee.mayPush(entry.sequence, entry.flags)
+            !stored.isDownloading,
+            entry.flags.owesPubrel
+                || hasRoom(for: entry.flags.level, by: .push(sequence: entry.sequence), session)
         {
             if entry.check?.verdict == .pending { return }
             if entry.check?.verdict == .skip {
@@ -181,78 +181,130 @@ extension Deliverer {
             if let download = entry.download, download.cachedRecord == nil {
                 return readSlice(of: download, session)
             }
-            if session.pointee.flags.contains(.checksDelivery) {
-                var isHeld = false
-                entry.withView { view, _ in isHeld = accessChecker.holdsForReview(view, session) }
-                if isHeld { return }
-            }
-            stored.removeFirstWaiting()
-            stored.download = entry.download
-            entry.withView { push($0, $1, stored, session) }
+            var isTaken = false
+            entry.withView { isTaken = push($0, $1, isWaiting: true, stored, session) }
+            guard isTaken else { return }
             // The message was dropped instead.
             if stored.download?.position == 0 { stored.download.take()?.cancel() }
         }
     }
 
+    /// Sends or finishes the session's oldest unsent entry. Returns false if it must wait.
+    /// `isWaiting` means that it is the first of `StoredState.waiting`.
     private func push(
-        _ entry: PushedEntry, _ block: SharedBlock?, _ stored: StoredState,
+        _ entry: PushedEntry, _ block: SharedBlock?, isWaiting: Bool, _ stored: StoredState,
         _ session: SessionHandle
-    ) {
-        let sequence = entry.sequence
+    ) -> Bool {
         if entry.flags.owesPubrel {
-            session.pointee.windows.openOutbound(sequence, .awaitsPubcomp)
-            services.sendAcknowledgement(
-                .pubrel, session, packetID: OutboundWindow.packetID(of: sequence),
-                reasonCode: .success)
-            return
+            return pushRelease(entry.sequence, isWaiting: isWaiting, stored, session)
         }
-        let qos = QoS(rawValue: entry.flags.qos) ?? .atMostOnce
-        let record = entry.record
+        let (sequence, qos) = (entry.sequence, entry.flags.level)
         var identifiers = entry.subscriptionIDs
-        let mark = OrderedGroupMark.remove(from: &identifiers)
+        let group = OrderedGroupMark.remove(from: &identifiers)
         // An earlier connection has got such a message directly.
         let earlier = DirectMark(identifiers: identifiers)
         if earlier != nil { identifiers = .init(rebasing: identifiers[DirectMark.wordCount...]) }
-        let leasedID = earlier.flatMap { direct.reuseID(of: $0, stored, session) }
-        var message = Message(record: record, tenant: session.pointee.tenant, block: block)
+        var message = Message(record: entry.record, tenant: session.pointee.tenant, block: block)
+        let delivery = Delivery(
+            qos: qos, retain: entry.flags.retain, subscriptionIDs: SubscriptionIDs(identifiers),
+            dup: qos != .atMostOnce && entry.flags.isRedelivery || earlier != nil)
+        defer { delivery.subscriptionIDs.free() }
+        accessChecker.recordPush(of: sequence, session)
+        let verdict = verdict(
+            on: &message, delivery, by: .push(sequence: sequence), for: session,
+            through: accessChecker.prefix(of: session.pointee.membership(mark: group), session))
+        switch verdict {
+        case .wait(.review) where isWaiting:
+            accessChecker.reviewTopic(of: &message, sequence: sequence, qos, session)
+            return false
+        // The entry of a client that is about to be disconnected stays for its next connection.
+        case .wait, .refuse(.loginRevoked): return false
+        case .send, .refuse: break
+        }
+        if isWaiting { stored.beginFirstWaiting() }
         // Replayed messages, which have no version, were already counted when they were
         // proposed.
         if sequence >= stored.firstLive, !entry.flags.retain || message.retainVersion != 0 {
-            stored.depthEstimate.add(record.count)
+            stored.depthEstimate.add(entry.record.count)
         }
-        let options = Delivery(
-            qos: qos, retain: entry.flags.retain,
-            subscriptionIDs: SubscriptionIDs(identifiers),
-            dup: qos != .atMostOnce && entry.flags.isRedelivery || earlier != nil,
-            packetID: leasedID ?? OutboundWindow.packetID(of: sequence))
-        defer { options.subscriptionIDs.free() }
-        if qos != .atMostOnce, leasedID == nil {
+        stored.sentThrough = max(stored.sentThrough, sequence)
+        if entry.flags.retain || message.retainVersion != 0,
+            isSuperseded(&message, entry, mayRead: verdict.denial == nil, stored, session)
+        {
+            finishStored(sequence, size: entry.record.count, session)
+        } else if case .send(let permit) = verdict {
+            send(&message, permit, entry, earlier, stored)
+        } else if case .refuse(let refusal) = verdict {
+            finishRefused(&message, for: refusal, entry, group: group, session)
+        }
+        return true
+    }
+
+    /// Resumes the QoS 2 exchange of an entry whose PUBREC an earlier connection has sent.
+    private func pushRelease(
+        _ sequence: UInt64, isWaiting: Bool, _ stored: StoredState, _ session: SessionHandle
+    ) -> Bool {
+        guard session.pointee.phase != .subscribing,
+            session.pointee.windows.outbound.hasRoom(for: sequence)
+        else { return false }
+        if isWaiting { stored.beginFirstWaiting() }
+        session.pointee.windows.openOutbound(sequence, .awaitsPubcomp)
+        services.sendAcknowledgement(
+            .pubrel, session, packetID: OutboundWindow.packetID(of: sequence), reasonCode: .success)
+        return true
+    }
+
+    /// `earlier` is the mark of a message that an earlier connection has got directly.
+    @inline(__always)
+    private func send(
+        _ message: inout Message, _ permit: DeliveryPermit, _ entry: PushedEntry,
+        _ earlier: DirectMark?, _ stored: StoredState
+    ) {
+        let (session, qos, sequence) = (permit.session, permit.delivery.qos, entry.sequence)
+        let reusedID = earlier.flatMap { direct.reuseID(of: $0, for: sequence, stored, session) }
+        if qos != .atMostOnce, reusedID == nil {
             session.pointee.windows.openOutbound(
                 sequence, qos == .atLeastOnce ? .awaitsPuback : .awaitsPubrec)
         }
-        let isOvertaken = entry.flags.retain && isOvertaken(message, stored, session)
-        var isReturned = false
-        if let mark, !isOvertaken {
-            isReturned = services.callUp { $0.returnIfDenied(&message, entry, mark: mark, session) }
-        }
-        let isSent =
-            !isOvertaken && !isReturned && permitsDelivery(message, qos, session)
-            && !(message.retainVersion != 0 && wasReplayed(message, qos, session)
-                && !stored.awaitsReplay(of: message.topicName, services.hash))
-            && !isTooSlow(message, qos, session)
-            && write(&message, options, to: session)
-        if isSent, message.retainVersion != 0, !stored.replayed.isEmpty {
+        allowBurst(&message, qos, session)
+        write(&message, permit, packetID: reusedID ?? OutboundWindow.packetID(of: sequence))
+        if message.retainVersion != 0, !stored.replayed.isEmpty {
             stored.replayed.recordLive(
                 services.hash.hash(message.topicName), version: message.retainVersion)
         }
-        stored.sentThrough = max(stored.sentThrough, sequence)
-        if let leasedID { direct.recordResent(leasedID, sequence, isSent: isSent, stored, session) }
-        if qos == .atMostOnce || !isSent {
-            session.pointee.windows.finishOutbound(sequence)
-            finishStored(sequence, size: record.count, session)
+        if qos == .atMostOnce {
+            finishStored(sequence, size: entry.record.count, session)
         } else {
-            stored.openSizes.insert(sequence, size: record.count)
+            stored.openSizes.insert(sequence, size: entry.record.count)
         }
+    }
+
+    /// Removes an entry from the queue unsent. `group` is its `OrderedGroupMark`, if it has one.
+    @inline(never)
+    private func finishRefused(
+        _ message: inout Message, for refusal: DeliveryVerdict.Refusal, _ entry: PushedEntry,
+        group: UInt32?, _ session: SessionHandle
+    ) {
+        var isReturned = false
+        if refusal.deniesAccess, let membership = session.pointee.membership(mark: group) {
+            isReturned = services.callUp {
+                $0.returnDenied(&message, entry, to: membership, session)
+            }
+        }
+        if !isReturned { drop(&message, for: refusal, session) }
+        finishStored(entry.sequence, size: entry.record.count, session)
+    }
+
+    /// Whether the client has had this retained message, or a newer one on its topic.
+    @inline(never)
+    private func isSuperseded(
+        _ message: inout Message, _ entry: PushedEntry, mayRead: Bool, _ stored: StoredState,
+        _ session: SessionHandle
+    ) -> Bool {
+        if entry.flags.retain, isOvertaken(message, stored, session) { return true }
+        return mayRead && message.retainVersion != 0
+            && wasReplayed(message, entry.flags.level, session)
+            && !stored.awaitsReplay(of: message.topicName, services.hash)
     }
 
     /// Whether a retained message that was replayed into the queue has been superseded by a newer
@@ -267,4 +319,9 @@ extension Deliverer {
         replayedVersions.forget(replayKey(topic, session))
         return true
     }
+}
+
+extension PushFlags {
+    @inline(__always)
+    var level: QoS { QoS(rawValue: qos) ?? .atMostOnce }
 }

@@ -6,12 +6,13 @@ import MQTT
 import Policy
 
 /// Fans out a message according to its route plan. The work is grouped by destination, never by
-/// subscriber: local sessions get the message directly, each other worker gets one frame in this
+/// subscriber: local sessions get the message at once, each other worker gets one frame in this
 /// turn's mail, and persistent sessions get one command per range.
 extension PublishRouter {
     func fanOut(_ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin) {
         let mayStore = !plan.stored.isEmpty || !plan.groups.isEmpty
         var directPublisher: SessionRef?
+        // Only a connected publisher can wait for a subscriber's PUBACK instead of a commit.
         if mayStore, case .session(let ref, let serial) = origin {
             switch direct.choose(&message, plan, ref, serial: serial) {
             case .store: break
@@ -21,6 +22,7 @@ extension PublishRouter {
         }
         services.recordDisted(&message, plan)
         guard !plan.isEmpty else {
+            // The broker publishes its statistics whether or not anybody subscribes.
             if !ReservedTopics.isBrokerStatistic(message.topicName) {
                 services.metrics[.unmatched] &+= 1
             }
@@ -30,6 +32,7 @@ extension PublishRouter {
             return
         }
         var progress = FanOutProgress(origin: origin, waits: message.qos != .atMostOnce)
+        // An outbox keeps its message until the fan-out is done, also a will with QoS 0.
         if case .outbox = origin { progress.waits = true }
         progress.source = PublishSource(
             plan: plan, publisher: message.publisherHash, tenant: message.tenant)
@@ -41,15 +44,20 @@ extension PublishRouter {
         if let directPublisher {
             direct.send(&message, from: directPublisher, &progress)
         } else if mayStore {
-            guard let isWaiting = storeForSessions(&message, plan, &progress) else { return }
-            isQueued = isWaiting
+            switch storeForSessions(&message, plan, &progress) {
+            case .refused: return
+            case .queued: isQueued = true
+            case .stored: break
+            }
         }
         for address in plan.addresses { send(&message, plan, to: address, &progress) }
+        // An outbox may repeat its message, which a clean session must get only once.
         if !plan.ownTokens.isEmpty, seenSources.take(origin),
             deliverLocal(&message, plan.ownTokens) == .later, progress.waits, !origin.isWill
         {
             endNewestFanOut(.publish(track(&progress)))
         }
+        // A direct message has gone to its groups above.
         if !plan.groups.isEmpty, directPublisher == nil {
             if plan.groups.count > fanOuts.stored.groupsAbove,
                 queuesGroups(&message, plan, &progress)
@@ -66,35 +74,44 @@ extension PublishRouter {
         }
     }
 
-    /// Admits a message to the disk, and hands it to the plan's persistent sessions. Returns
-    /// whether it has been queued for slices, or nil if the publish has been refused.
+    /// What has become of a message for the persistent sessions of its plan.
+    private enum StoreOutcome {
+        /// The publish has been refused, and no receiver gets the message.
+        case refused
+        /// The message waits to be inserted in slices; see `StoredFanOuts`.
+        case queued
+        /// Its inserts are proposed, if it needs any.
+        case stored
+    }
+
+    /// Admits a message to the disk, and hands it to the plan's persistent sessions.
     @inline(__always)
     private func storeForSessions(
         _ message: inout Message, _ plan: RoutePlan, _ progress: inout FanOutProgress
-    ) -> Bool? {
+    ) -> StoreOutcome {
         let isDiskFull = nodeLoad.isDiskFull
         if isDiskFull {
-            if refusesToStore(&message, plan, progress.origin) { return nil }
+            if refusesToStore(&message, plan, progress.origin) { return .refused }
             progress.reserve = services.takeReserve(for: message, plan, progress.origin)
         } else if progress.origin.isWill {
             progress.reserve = services.takeReserve(forEarlyWill: message, plan)
         }
-        guard !plan.stored.isEmpty else { return false }
+        guard !plan.stored.isEmpty else { return .stored }
         let isBroadcast = plan.stored.count > WorkerLimits.storedAtOnceMax
-        if isBroadcast, refusesBroadcast(&message, plan, &progress) { return nil }
+        if isBroadcast, refusesBroadcast(&message, plan, &progress) { return .refused }
         if isDiskFull, services.isDroppedOnFullDisk(message, progress) {
             dropBeforeReceivers(.diskFull, message, 1)
-            return false
+            return .stored
         }
         var receivers = StoredReceivers(
             plan, publisherHash: message.publisherHash,
             tenant: services.tenants.nameBytes(of: message.tenant))
-        let isQueued =
-            (plan.stored.count > fanOuts.stored.queueAbove
-                || message.payload.count > LargePacketGate.smallBytesMax)
-            && queuesStored(&message, plan, receivers, &progress)
-        if !isQueued { storeNext(.max, of: &receivers, &message, &progress) }
-        return isQueued
+        let mayNeedSlices =
+            plan.stored.count > fanOuts.stored.queueAbove
+            || message.payload.count > LargePacketGate.smallBytesMax
+        if mayNeedSlices, queuesStored(&message, plan, receivers, &progress) { return .queued }
+        storeNext(.max, of: &receivers, &message, &progress)
+        return .stored
     }
 
     /// Hands the message to the plan's groups from `first` on, at most `most` of them. Returns the

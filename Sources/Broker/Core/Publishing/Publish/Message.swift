@@ -67,6 +67,10 @@ struct Message: ~Copyable {
     @inline(__always)
     var head: MessageHead { MessageHead(topic: topic, forwarded: forwarded) }
 
+    /// The bytes of topic, forwarded properties and payload.
+    @inline(__always)
+    var contentSize: Int { topic.count &+ forwarded.count &+ payload.count }
+
     /// Identifies the messages that must stay in order.
     var orderKey: UInt64 { publisherHash ^ UInt64(series) }
 

@@ -35,34 +35,46 @@ extension PublishRouter {
     func handlePublish(
         _ packet: PublishPacket, _ header: FixedHeader, _ bytes: RawSpan, _ session: SessionHandle
     ) {
-        // QoS 2 from a persistent session follows the will through the outbox.
+        // The will of the client's last connection must come first, so this packet is read again
+        // later. QoS 2 from a persistent session needs no wait: it follows the will through the
+        // outbox.
         if session.pointee.flags.contains(.awaitsEarlierWill),
             packet.qos != .exactlyOnce || !session.pointee.windows.isStored
         {
             services.pauseInput(session, for: .earlierWill)
             return queryEarlierWill(session)
         }
+        // No acknowledgement shows when QoS 0 has arrived, so this connection's will must ask.
         if packet.qos == .atMostOnce { session.pointee.flags.insert(.publishedQoS0) }
         services.metrics[.publishesIn] &+= 1
+        // This packet differs from the last one, whose checks and plan no longer apply.
         run.end()
         let tenant = services.tenants[session.pointee.tenant]
+        // The rate comes first, so that refused packets count too.
         if tenant.pointee.settings.publishesPerSecond != 0,
             exceedsRate(packet, bytes, session)
         {
             return
         }
+        // Even a packet that is refused below sets its alias, because later packets rely on it.
         guard let topic = resolveTopic(packet, bytes, session) else { return }
+        // A client that has lost its state may use an unreleased packet ID for a new message, which
+        // must not be taken for a duplicate.
         if packet.qos == .exactlyOnce, session.pointee.windows.isStored,
             !releaseIfReused(packet, topic, bytes, session)
         {
             return
         }
+        // An overloaded node sheds before it spends time on rules or asks an authorizer.
         if services.overload.isShedding, shed(packet, topic, session) { return }
         if let refusal = refusal(of: packet, topic, bytes, session) {
+            // A delayed message is checked with the topic behind its prefix, and then stored.
             if refusal == .isDelayed { return handleDelayed(packet, topic, bytes, session) }
             return refusePublish(packet, topic, refusal, session)
         }
+        // A repeated QoS 2 packet ends here.
         guard let origin = origin(of: packet, topic, session) else { return }
+        // Further packets of this read with the same topic can skip all of the checks above.
         if packet.isRepeatable, mayRepeat(packet, session) { run.begin(packet) }
         withMessage(packet, header, topic, bytes, session) { message in
             if tenant.pointee.settings.stamps.rawValue == 0 {
@@ -91,6 +103,7 @@ extension PublishRouter {
         _ message: inout Message, _ packet: PublishPacket, _ origin: PublishOrigin,
         _ session: SessionHandle
     ) {
+        // The outbox lets another node finish the fan-out exactly once, if this one fails.
         if case .session(_, let serial) = origin, packet.qos == .exactlyOnce,
             session.pointee.windows.isStored
         {
@@ -99,6 +112,7 @@ extension PublishRouter {
                 MessageFingerprint(topic: message.topic, payload: message.payload), serial: serial,
                 session)
         } else if run.isOpen, !lines.contains(message.publisherHash) {
+            // No earlier publish waits, so the plan can be kept for the packets that follow.
             routeRun(&message, origin)
         } else {
             publish(&message, origin)

@@ -2,7 +2,7 @@ import Base
 
 /// Decides when the publishers of a `GroupDiversion` are paused, so that it can end.
 ///
-/// A publisher returns to direct delivery only when the group's queue has none of its messages.
+/// A publisher's messages are assigned to members again only when the group's queue has none.
 /// Without a pause, one burst beyond a `MemberWindow` would keep a busy publisher on the slower
 /// path for ever. Owned by the diversion.
 struct DiversionPause {

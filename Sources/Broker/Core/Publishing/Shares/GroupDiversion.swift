@@ -4,7 +4,7 @@ import KV
 
 /// The publishers of one worker that may still have messages in the queue of one shared group.
 ///
-/// Their later messages must also go through that queue, because a direct delivery would overtake
+/// Their later messages must also go through that queue, because an assigned message would overtake
 /// the queued ones. Publishers are collected in rounds. A round is dropped once the queue has
 /// delivered everything that it held after the round's last insert.
 ///
@@ -39,7 +39,7 @@ final class GroupDiversion {
     /// The time between a response and the next query. It doubles after each query that ends no
     /// round, unless publishers are paused.
     private(set) var interval: Duration
-    /// Whether the group had a member that could receive messages directly when the diversion
+    /// Whether the group had a member to which messages could be assigned when the diversion
     /// began.
     private let isUrgent: Bool
     private var current: Round?
@@ -57,7 +57,7 @@ final class GroupDiversion {
     }
 
     /// Called for each further message. Returns whether the interval has become shorter. If no
-    /// member could receive messages directly, ending a round is not urgent.
+    /// member could be assigned messages, ending a round is not urgent.
     func shortenInterval(hasDirectMember: Bool) -> Bool {
         let longest =
             hasDirectMember ? WorkerLimits.progressIntervalMax : WorkerLimits.diversionIntervalIdle

@@ -5,7 +5,7 @@ import KV
 import MQTT
 import Policy
 
-/// Decides which messages for shared groups must avoid the direct path, so that each member gets
+/// Decides which messages for shared groups must not be assigned, so that each member gets
 /// a publisher's messages in order.
 ///
 /// Owned by one worker. A diversion has a timer or a query in flight until it is removed. Bounded

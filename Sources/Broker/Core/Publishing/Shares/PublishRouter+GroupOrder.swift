@@ -7,8 +7,8 @@ import Policy
 
 /// Keeps a publisher's messages in order for each member of a `$share` group.
 ///
-/// A message reaches a member either directly or through the group's queue, and direct delivery is
-/// faster. Two rules prevent reordering:
+/// A message is either assigned to a member or passes through the group's queue, which is
+/// slower. Two rules prevent reordering:
 /// - A publisher with a message in the queue sends its later ones there too (`GroupDiversion`).
 /// - A member on another worker never returns a message for lack of room, because later ones may
 ///   have reached other members by then. It queues the message and reports that it is busy.
@@ -32,8 +32,8 @@ extension PublishRouter {
         }
     }
 
-    /// Pauses a diverted publisher if the group's queue keeps up and a member could take its
-    /// messages directly; see `DiversionPause`.
+    /// Pauses a diverted publisher if the group's queue keeps up and its messages could be
+    /// assigned to a member; see `DiversionPause`.
     @inline(never)
     func pauseToEndDiversion(_ qos: QoS, _ tenant: TenantSlot, _ plan: RoutePlan, _ index: Int) {
         let group = plan.groups[index]
@@ -103,7 +103,7 @@ extension PublishRouter {
         {
             announce(.backlogBegan, to: [notified])
         }
-        guard isDelivered ? !acceptsDirectMessages(session) : share.isRevoked(slot: token.slot),
+        guard isDelivered ? !acceptsAssignedMessages(session) : share.isRevoked(slot: token.slot),
             !share.workersNotifiedBusy.contains(notified)
         else { return }
         share.workersNotifiedBusy.append(notified)

@@ -15,14 +15,14 @@ import Policy
 /// | `$oshare` | the member with the highest hash of (publisher, member), even if it is full |
 ///
 /// If a group stays on this node, and every member with room here has a backlog (`MemberBacklog`),
-/// a member on another node that has none gets the message directly. The group's inbox would serve
+/// a member on another node that has none is assigned the message. The group's inbox would serve
 /// as well, but it is slower.
 ///
 /// If the rotation reaches a persistent member, the message also goes to the group's inbox, whose
 /// leader knows which persistent members are online. If a member on another worker has gone, that
 /// worker returns the message, which then goes into the group's inbox. The same happens if the
 /// member's connection ends before the message is acknowledged. `PublishRouter+GroupOrder` keeps
-/// direct messages from overtaking those in the inbox.
+/// assigned messages from overtaking those in the inbox.
 extension PublishRouter {
     func share(
         _ message: inout Message, _ plan: RoutePlan, _ index: Int, _ origin: PublishOrigin,
@@ -44,7 +44,7 @@ extension PublishRouter {
                     plan.orderedMember(of: group, publisherHash: message.publisherHash) {
                         followsBacklog || !$0.hasEnded
                     }]
-            case .unordered: directMember(message, plan, index, progress)
+            case .unordered: assignedMember(message, plan, index, progress)
             }
         if followsBacklog, let member, member.hasEnded || groupOrder.hasDiversions,
             handOvers.take(&message, for: member, of: group, plan, &progress)
@@ -70,9 +70,9 @@ extension PublishRouter {
         }
     }
 
-    /// Returns the member of a `$share` group that gets the message directly, or nil if the message
-    /// goes to the group's inbox.
-    private func directMember(
+    /// Returns the member of a `$share` group to which the message is assigned, or nil if the
+    /// message goes to the group's inbox.
+    private func assignedMember(
         _ message: borrowing Message, _ plan: RoutePlan, _ index: Int, _ progress: FanOutProgress
     ) -> PlanMember? {
         let group = plan.groups[index]
@@ -95,7 +95,7 @@ extension PublishRouter {
         _ progress: inout FanOutProgress
     ) {
         let id = plan.inboxID(of: group)
-        // Order is kept per QoS level, and QoS 2 from an outbox never goes directly to a member.
+        // Order is kept per QoS level, and QoS 2 from an outbox is never assigned to a member.
         let diverts =
             !group.isOrdered && services.isLogged(message, progress)
             && !progress.origin.mayRepeat(message.qos)
@@ -216,19 +216,15 @@ extension PublishRouter {
         guard session.pointee.phase == .live, !session.pointee.isOutputFull else {
             return false
         }
-        if session.pointee.flags.contains(.checksDelivery),
-            session.pointee.cold?.share?.isRevoked(slot: token.slot) == true
-        {
-            return false
-        }
-        if qos == .atMostOnce { return true }
-        return session.pointee.windows.queue.isEmpty && session.pointee.windows.hasSendQuota
-            && !session.pointee.flags.contains(.sharesFull) && services.hasRoomInWindow(session)
+        if accessChecker.isRevokedMember(session, slot: token.slot) { return false }
+        return qos == .atMostOnce || acceptsAssignedMessages(session)
     }
 
-    /// Whether other workers may send further messages to a member.
-    func acceptsDirectMessages(_ session: SessionHandle) -> Bool {
-        canSendNow(session) && services.hasRoomInWindow(session)
+    /// Whether further QoS 1 and 2 messages may be assigned to a member.
+    @inline(__always)
+    func acceptsAssignedMessages(_ session: SessionHandle) -> Bool {
+        deliverer.hasRoom(for: .atLeastOnce, by: .assigned, session)
+            && services.hasRoomInWindow(session)
     }
 
     /// Stores a message in the group's inbox, whose leader finds a member that has room.
@@ -415,12 +411,6 @@ extension PublishRouter {
         progress.tracker = tracker
         let tag = MemberTag(returning: message.publisherHash, to: groupID)
         storeForGroup(&message, groupID, progress.origin, &progress, round: round, tag: tag)
-    }
-
-    func canSendNow(_ session: SessionHandle) -> Bool {
-        session.pointee.windows.queue.isEmpty && session.pointee.windows.hasSendQuota
-            && !session.pointee.flags.contains(.sharesFull) && !services.isOutputBlocked(session)
-            && session.pointee.stored?.waiting.isEmpty != false
     }
 
     /// Keeps sent messages for the group until the member has acknowledged them. Once their size

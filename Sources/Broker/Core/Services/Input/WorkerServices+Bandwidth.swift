@@ -77,19 +77,27 @@ extension WorkerServices {
 
     // MARK: Tenant fan-out limit
 
-    /// Meters a message to a transient session. If the tenant has exhausted its fan-out budget for
-    /// this second, drops and counts the message and returns true.
+    /// Whether the tenant has too few fan-out bytes left in this second for a message to this
+    /// session. An essential subscriber gets it nevertheless.
+    @inline(never)
     func exceedsFanOut(_ message: borrowing Message, _ session: SessionHandle) -> Bool {
-        let amount = message.topic.count + message.forwarded.count + message.payload.count
-        if take(.totalTransientFanOutBytesPerSeconds, amount, session.pointee.tenant) {
-            return false
-        }
-        let policy = tenants.queuePolicy(session.pointee.tenant)
-        if policy.isolates, policy.isEssential(session) { return false }
-        reportExhausted(.totalTransientFanOutBytesPerSeconds, session)
-        drop(
-            .resourceExhausted, message, session,
-            because: ResourceType.totalTransientFanOutBytesPerSeconds.cause)
-        return true
+        let (resource, slot) = (
+            ResourceType.totalTransientFanOutBytesPerSeconds, session.pointee.tenant
+        )
+        if tenants.hasRate(resource, message.contentSize, slot, now: now) { return false }
+        let policy = tenants.queuePolicy(slot)
+        return !policy.isolates || !policy.isEssential(session)
+    }
+
+    /// Charges a message for which `exceedsFanOut` was false, if the session is metered.
+    @inline(never)
+    func meterFanOut(_ message: borrowing Message, _ session: SessionHandle) {
+        guard session.pointee.flags.contains(.metersFanOut) else { return }
+        let (resource, tenant) = (
+            ResourceType.totalTransientFanOutBytesPerSeconds, tenants[session.pointee.tenant]
+        )
+        // What an essential subscriber gets beyond the limit must not become a debt of the others.
+        _ = tenant.pointee.account.take(
+            resource, message.contentSize, limit: resource.limit(tenant.pointee.settings), now: now)
     }
 }

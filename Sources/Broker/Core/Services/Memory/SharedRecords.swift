@@ -3,18 +3,18 @@ import KV
 
 /// Lets the readers of a large stored message share one copy, although each reads it by itself.
 ///
-/// Owned by one worker. It holds a reference to at most `countMax` records, and `purge` drops those
+/// Owned by one worker. It holds a reference to at most `countMax` records, and `removeUnused` drops those
 /// that nobody else holds.
 struct SharedRecords: ~Copyable {
-    /// Bounds the table that `purge` scans. Further records are not shared.
+    /// Bounds the table that `removeUnused` scans. Further records are not shared.
     private static var countMax: Int { 8_192 }
-    /// A purge follows this many new bytes, so that unused records do not pile up.
-    private static var unpurgedBytesMax: Int { 4 << 20 }
+    /// `removeUnused` follows this many new bytes, so that unused records do not pile up.
+    private static var addedBytesMax: Int { 4 << 20 }
     /// A record's head has its tenant, topic and time, so a sample tells records apart.
     private static var sampleBytes: Int { 512 }
 
     private var blocks: [UInt64: SharedBlock] = [:]
-    private var unpurgedBytes = 0
+    private var addedBytes = 0
 
     deinit { for block in blocks.values { block.release() } }
 
@@ -36,8 +36,8 @@ struct SharedRecords: ~Copyable {
             known.retain()
             return (known, true)
         }
-        if unpurgedBytes > Self.unpurgedBytesMax { purge() }
-        unpurgedBytes += record.count
+        if addedBytes > Self.addedBytesMax { removeUnused() }
+        addedBytes += record.count
         let block = SharedBlock.copy(of: record)
         if blocks.count < Self.countMax {
             block.retain()
@@ -46,8 +46,8 @@ struct SharedRecords: ~Copyable {
         return (block, false)
     }
 
-    mutating func purge() {
-        unpurgedBytes = 0
+    mutating func removeUnused() {
+        addedBytes = 0
         for (key, block) in blocks where block.references == 1 {
             blocks[key] = nil
             block.release()

@@ -235,12 +235,6 @@ package struct InflightWindows: ~Copyable {
         outbound.open(sequence, phase)
     }
 
-    /// Ends an exchange without an acknowledgement, because nothing was sent that needs one.
-    package mutating func finishOutbound(_ sequence: UInt64) { outbound.finish(sequence) }
-
-    /// Takes back the packet ID of the newest message, which could not be written.
-    package mutating func cancelNewestOutbound() { outbound.finishNewest() }
-
     // MARK: The queue
 
     package mutating func enqueue(_ message: QueuedMessage) { queue.append(message) }

@@ -35,12 +35,19 @@ package struct OutboundAliases {
 
     package init(clientMaximum: UInt16) { maximum = min(Int(clientMaximum), Self.countMax) }
 
+    /// Returns nil unless the client knows an alias for the topic.
+    func known(_ topic: UnsafeRawBufferPointer, _ hash: TableHash) -> Choice? {
+        known(topic, hash: hash.hash(topic))
+    }
+
+    private func known(_ topic: UnsafeRawBufferPointer, hash: UInt64) -> Choice? {
+        topics.firstIndex { $0.hash == hash && $0.bytes.elementsEqual(topic) }
+            .map { Choice(number: UInt16($0 + 1), isKnown: true) }
+    }
+
     package mutating func choose(_ topic: UnsafeRawBufferPointer, _ hash: TableHash) -> Choice {
         let value = hash.hash(topic)
-        for (position, known) in topics.enumerated()
-        where known.hash == value && known.bytes.elementsEqual(topic) {
-            return Choice(number: UInt16(position + 1), isKnown: true)
-        }
+        if let known = known(topic, hash: value) { return known }
         // An alias costs three bytes in every packet.
         guard topics.count < maximum, topic.count > 3 else { return .none }
         topics.append((value, [UInt8](topic)))

@@ -128,9 +128,6 @@ package struct OutboundWindow: ~Copyable {
         phases[Int(sequence - base)] = phase
     }
 
-    /// Removes the newest message, because it was not sent after all.
-    package mutating func finishNewest() { finish(next - 1) }
-
     /// Ends the exchange of `sequence`, so that its packet ID can be reused.
     package mutating func finish(_ sequence: UInt64) {
         guard phase(of: sequence) != .finished else { return }

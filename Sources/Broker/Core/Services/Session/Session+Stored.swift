@@ -29,22 +29,9 @@ extension Session {
             ? WorkerLimits.pushCreditBytes : min(limit, WorkerLimits.pushCreditBytes)
     }
 
-    /// Whether a pushed entry can be sent now. It must wait if the client's bandwidth is used up,
-    /// if an in-flight message has the same packet ID, or if the client's Receive Maximum is used
-    /// up by messages from shared groups or an earlier leader. It also waits for a review of the
-    /// session's subscriptions, during which deliveries are checked.
-    func mayPush(_ sequence: UInt64, _ pushed: PushFlags) -> Bool {
-        if phase == .subscribing { return false }
-        if !flags.isDisjoint(with: [.outputHeld, .checksDelivery]), !pushed.owesPubrel,
-            flags.contains(.outputHeld) || stored?.awaitsReview == true
-        {
-            return false
-        }
-        if pushed.qos == 0 { return true }
-        // The sequence can be far ahead of the in-flight ones if the inbox has dropped the entries
-        // in between.
-        return windows.outbound.hasRoom(for: sequence)
-            && (pushed.owesPubrel || windows.hasSendQuota)
+    /// The membership in the ordered group that has this `OrderedGroupMark`.
+    func membership(mark: UInt32?) -> GroupMembership? {
+        mark.flatMap { cold?.share?.membership(mark: $0) }
     }
 
     /// Whether an acknowledgement may have to be passed on to a shared group.

@@ -90,6 +90,13 @@ final class StoredState {
     func wait(_ entry: WaitingPush) { active.pointee.wait(entry) }
     func removeFirstWaiting() { active.pointee.removeFirstWaiting() }
 
+    /// Removes the first waiting entry, which is about to be sent, and begins its download.
+    func beginFirstWaiting() {
+        let first = waiting.first?.download
+        removeFirstWaiting()
+        download = first
+    }
+
     /// Records the PUBACKs of consecutive entries. `transferred` must be empty, and the caller must
     /// pass a further one to `Deliverer.acknowledgeStored`, which has them all proposed.
     func finish(_ sequences: Range<UInt64>) {

@@ -1,4 +1,4 @@
-/// Applies a clean member's `MemberWindow` to the messages that it gets directly.
+/// Applies a clean member's `MemberWindow` to the messages that are assigned to it.
 extension WorkerServices {
     @inline(__always)
     func hasRoomInWindow(_ session: SessionHandle) -> Bool { limitToWindow(1, session) > 0 }

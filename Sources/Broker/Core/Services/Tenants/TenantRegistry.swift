@@ -163,6 +163,15 @@ struct TenantRegistry: ~Copyable {
         gate.take(resource, amount, cache[slot], now: now)
     }
 
+    /// Whether `take` would succeed for a rate. Takes nothing.
+    func hasRate(_ resource: ResourceType, _ amount: Int, _ slot: TenantSlot, now: Instant) -> Bool
+    {
+        let record = cache[slot]
+        let limit = resource.limit(record.pointee.settings)
+        return record.pointee.account.hasRate(resource, amount, limit: limit, now: now)
+            && !gate.refuses(resource, amount, record)
+    }
+
     func giveBack(_ resource: ResourceType, _ amount: Int, _ slot: TenantSlot) {
         if amount > 0 { cache[slot].pointee.account.giveBack(resource, amount) }
     }

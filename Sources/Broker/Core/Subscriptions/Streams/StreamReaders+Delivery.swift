@@ -25,8 +25,7 @@ extension StreamReaders {
                     openBytes: { stored.openSizes.total })
         }
         return session.pointee.windows.queue.isEmpty
-            && (subscription.options.maximumQoS == .atMostOnce
-                || session.pointee.windows.hasSendQuota)
+            && deliverer.hasRoom(for: subscription.options.maximumQoS, by: .stream, session)
     }
 
     func deliver(_ page: StreamPage, _ subscription: StreamSubscription, _ session: SessionHandle) {
@@ -49,23 +48,11 @@ extension StreamReaders {
         }
         guard hasRoom(subscription, session) else { return delay(subscription, as: .blocked) }
         if let stored = session.pointee.stored { return feed(page, subscription, stored, session) }
-        var delivery = Delivery(
-            qos: subscription.options.maximumQoS, retain: false,
-            subscriptionIDs: SubscriptionIDs(one: subscription.stored.subscription.subscriptionID),
-            isReplay: true)
-        let isAcknowledged = delivery.qos != .atMostOnce
         deliverer.shareFrames(false)
         let firstSequence = session.pointee.windows.outbound.next
-        offer(page, subscription, session) { message in
-            guard !session.pointee.flags.contains(.outputHeld),
-                !isAcknowledged || session.pointee.windows.hasSendQuota
-            else { return .refused }
-            if isAcknowledged {
-                delivery.packetID = session.pointee.windows.openOutbound(delivery.qos)
-            }
-            if deliverer.write(&message, delivery, to: session) { return .taken }
-            if isAcknowledged { session.pointee.windows.cancelNewestOutbound() }
-            return .lost
+        offer(page, subscription, by: .stream, session) { message, permit in
+            deliverer.send(&message, permit)
+            return .taken
         }
         subscription.sent.add(from: firstSequence, in: session.pointee.windows.outbound)
         schedule(subscription)
@@ -88,13 +75,13 @@ extension StreamReaders {
 
     /// Passes on the messages of a page, and then the notice of a gap if one is due.
     private func offer(
-        _ page: StreamPage, _ subscription: StreamSubscription, _ session: SessionHandle,
-        _ take: (inout Message) -> StreamReader.Outcome
+        _ page: StreamPage, _ subscription: StreamSubscription, by way: DeliveryWay,
+        _ session: SessionHandle, _ take: (inout Message, DeliveryPermit) -> StreamReader.Outcome
     ) {
         var (reader, taken, isCutShort) = (subscription.reader, 0, false)
         let isNewGap = subscription.filter.publisher.withUnsafeBytes { publisher -> Bool in
             let isNewGap = reader.receive(page) { item in
-                let outcome = pass(item, as: publisher, subscription, session, take)
+                let outcome = pass(item, as: publisher, subscription, by: way, session, take)
                 if outcome == .refused { isCutShort = true }
                 if outcome == .taken { taken += 1 }
                 return outcome
@@ -103,7 +90,7 @@ extension StreamReaders {
             let outcome = reader.tellGaps(
                 with: subscription.filter.notice(at: services.messageTime)
             ) {
-                pass($0, as: publisher, subscription, session, take)
+                pass($0, as: publisher, subscription, by: way, session, take)
             }
             // If the client may not have the notice, its next message tells the gap.
             if outcome == .skipped || outcome == .lost { subscription.noticeAt = .distantFuture }
@@ -120,16 +107,14 @@ extension StreamReaders {
     /// Passes on a message in its delivered form, if the client may get it.
     private func pass(
         _ item: StreamReader.Item, as publisher: UnsafeRawBufferPointer,
-        _ subscription: StreamSubscription, _ session: SessionHandle,
-        _ take: (inout Message) -> StreamReader.Outcome
+        _ subscription: StreamSubscription, by way: DeliveryWay, _ session: SessionHandle,
+        _ take: (inout Message, DeliveryPermit) -> StreamReader.Outcome
     ) -> StreamReader.Outcome {
         let (filter, options) = (subscription.filter, subscription.options)
         var message = Message(record: item.record, tenant: subscription.tenant)
-        guard !options.noLocal || message.publisherHash != session.pointee.publisherHash,
-            message.remainingSeconds(services.messageTime) != 0,
-            accessChecker.authorizeDelivery(
-                of: message.topicName, through: filter.parsed.kind, options.maximumQoS, session)
-        else { return .skipped }
+        if options.noLocal, message.publisherHash == session.pointee.publisherHash {
+            return .skipped
+        }
         (message.publisher, message.qos, message.retain) = (publisher, options.maximumQoS, false)
         let hasProperties =
             session.pointee.windows.version == .v5 || session.pointee.windows.isStored
@@ -142,7 +127,22 @@ extension StreamReaders {
             deliverer.countOversize(message, session)
             return .lost
         }
-        return take(&message)
+        let delivery = Delivery(
+            qos: options.maximumQoS, retain: false,
+            subscriptionIDs: SubscriptionIDs(one: subscription.stored.subscription.subscriptionID),
+            isReplay: true)
+        switch deliverer.verdict(on: &message, delivery, by: way, for: session) {
+        case .send(let permit): return take(&message, permit)
+        // The reader keeps its position.
+        case .wait, .refuse(.loginRevoked), .refuse(.streamDenied), .refuse(.fanOutLimit),
+            .refuse(.slowConsumer):
+            return .refused
+        // The stream keeps the message, and the client is not owed it. So it is no drop or gap.
+        case .refuse(.denied), .refuse(.outsideMountPoint), .refuse(.expired): return .skipped
+        case .refuse(.tooLarge):
+            deliverer.countOversize(message, session)
+            return .lost
+        }
     }
 
     // MARK: Persistent sessions
@@ -161,16 +161,12 @@ extension StreamReaders {
         let bytesMax = min(
             (stored.limits.bytesMax &- 1) / UInt64(Self.pagesPerQueue),
             services.backlogAllowance(subscription.tenant).replayPageBytes)
-        offer(page, subscription, session) { message in
+        offer(page, subscription, by: .admission, session) { message, _ in
             guard
                 insert.messageCount == 0
                     || insert.messageCount <= messagesMax
                         && insert.bytes.count < min(bytesMax, Self.feedBytesMax)
             else { return .refused }
-            guard deliverer.fits(message, identifiers, session) else {
-                deliverer.countOversize(message, session)
-                return .lost
-            }
             insert.beginMessage(
                 expirySeconds: message.remainingSeconds(services.messageTime), source: nil,
                 terms: terms

@@ -126,7 +126,8 @@ extension AdminHandler {
             replays: replays.map(\.filter.parsed), nodeLoad: services.nodeLoad,
             isLoopLate: services.overload.isLate(at: services.now),
             unsentBytes: session.map { services.output.unsentCount($0) } ?? 0,
-            dropsQoS0: session.map(worker.deliverer.dropsQoS0) ?? false,
+            mountPoint: session.flatMap { services.sessions.mounts[$0] },
+            deliverer: worker.deliverer,
             isolation: key.flatMap {
                 services.isolation.budgets.isolation(of: $0, now: services.now)
             },

@@ -4,7 +4,8 @@ import MQTT
 import NodeAPI
 import Policy
 
-/// Predicts what would happen to a message, for `why`. Nothing here changes any state.
+/// Predicts what would happen to a message, for `why`. `Deliverer.verdict` decides for a connected
+/// receiver, and this type explains that decision. Nothing here changes any state.
 struct DeliveryForecast {
     let check: DeliveryCheck
     let settings: TenantSettings
@@ -16,8 +17,9 @@ struct DeliveryForecast {
     let isLoopLate: Bool
     /// The bytes that the client's connection has not sent yet.
     let unsentBytes: Int
-    /// Whether the client is so far behind that QoS 0 is dropped.
-    let dropsQoS0: Bool
+    /// That of the client's connection.
+    let mountPoint: MountPoint?
+    let deliverer: Deliverer
     /// The time for which the client stays isolated, or nil if it is not.
     let isolation: Duration?
     /// Whether the client is known to be an essential subscriber.
@@ -31,14 +33,14 @@ struct DeliveryForecast {
         case (.publisher, let session?):
             found = [publishAccess(session), loadFinding()]
         case (.unsubscribed, let session?) where !matchingReplays.isEmpty:
-            found = [.replaying, receiveAccess(session), sizeFinding(session)]
+            found = [.replaying] + findings(on: verdict(for: session), session)
         case (.unsubscribed, let session?): found = [subscribeAccess(session)]
         case (.groupMember, let session?):
-            found = [receiveAccess(session), sizeFinding(session), groupQueue(session)]
+            found = findings(on: verdict(for: session), session) + [groupQueue(session)]
         case (.groupMember, nil): found = [groupQueue(nil)]
         case (.subscriber, let session?):
-            found = [receiveAccess(session), sizeFinding(session)]
-            found += connectedQueue(session)
+            let verdict = verdict(for: session)
+            found = findings(on: verdict, session) + connectedQueue(verdict, session)
         case (.subscriber, nil): found = offlineQueue()
         case (.publisher, nil), (.unsubscribed, nil): break
         }
@@ -112,49 +114,73 @@ struct DeliveryForecast {
             "An external authorizer decides whether the publisher may publish to this topic.")
     }
 
-    private func receiveAccess(
-        _ session: SessionHandle
-    ) -> Finding? {
-        guard session.pointee.flags.contains(.checksDelivery) || check.role == .unsubscribed,
-            let access = session.pointee.access
-        else { return nil }
-        if session.pointee.stored?.awaitsReview == true {
+    /// The verdict through the first of the client's matching subscriptions that it may read.
+    private func verdict(for session: SessionHandle) -> DeliveryVerdict {
+        let delivery = Delivery(qos: check.qos, retain: false, subscriptionIDs: SubscriptionIDs())
+        return Message.imagine(topic: check.topic, payloadBytes: check.payloadBytes, check.qos) {
+            message in
+            let verdicts = prefixes(session).map {
+                deliverer.verdict(on: &message, delivery, by: .forecast, for: session, through: $0)
+            }
+            return verdicts.first { $0.denial == nil } ?? verdicts[0]
+        }
+    }
+
+    private func findings(on verdict: DeliveryVerdict, _ session: SessionHandle) -> [Finding?] {
+        [accessFinding(verdict, session), sizeFinding(verdict, session)]
+    }
+
+    private func accessFinding(_ verdict: DeliveryVerdict, _ session: SessionHandle) -> Finding? {
+        guard let access = session.pointee.access else { return nil }
+        switch verdict {
+        case .wait(.review):
             return Finding(
                 "externalAuthorizer", .mayPrevent,
                 "The session's messages wait until an external authorizer has confirmed its "
                     + "subscriptions.")
-        }
-        if check.topic.withUnsafeBytes({ access.reviewedFilters?.withholds($0) }) == true {
+        case .refuse(.loginRevoked):
             return Finding(
                 "receiveDenied", .prevents,
-                "An external authorizer denied the subscription when the session was resumed.")
-        }
-        let denials = ways(session).map { denial(.receive, ParsedTopic(check.topic, $0), access) }
-        guard !denials.contains(nil), case let general?? = denials.first else {
-            guard access.permissions == nil, access.isAsked else { return nil }
+                "The client may no longer be connected, and is about to be disconnected.")
+        case .refuse(.denied), .refuse(.streamDenied):
+            return Finding("receiveDenied", .prevents, denialText(access, session))
+        // The API describes the mount point, because an offline session has one too.
+        case .refuse(.outsideMountPoint): return nil
+        case .send, .wait(.room), .refuse(.expired), .refuse(.tooLarge), .refuse(.fanOutLimit),
+            .refuse(.slowConsumer):
+            guard session.pointee.flags.contains(.checksDelivery) || check.role == .unsubscribed,
+                access.permissions == nil, access.isAsked
+            else { return nil }
             return Finding(
                 "externalAuthorizer", .mayPrevent,
                 "An external authorizer decides on each delivery.")
         }
-        let reason = denial(access) ?? general
-        return Finding(
-            "receiveDenied", .prevents,
-            "The access rules do not let the client read this topic: \(reason).")
+    }
+
+    private func denialText(_ access: AccessState, _ session: SessionHandle) -> String {
+        if check.topic.withUnsafeBytes({ access.reviewedFilters?.withholds($0) }) == true {
+            return "An external authorizer denied the subscription when the session was resumed."
+        }
+        let topic = ParsedTopic(check.topic, prefixes(session)[0] ?? .plain)
+        let reason = denial(access) ?? denial(.receive, topic, access)
+        return "The access rules do not let the client read this topic"
+            + (reason.map { ": \($0)." } ?? ".")
     }
 
     private var matchingReplays: [ParsedTopic] {
         replays.filter { syntax.delivers(check.topic, to: $0) }
     }
 
-    /// The prefixes of the subscriptions through which the client would get the message.
-    private func ways(_ session: SessionHandle) -> [ParsedTopic.Kind] {
+    /// The prefixes of the subscriptions through which the client would get the message. There is
+    /// at least one, and nil stands for a plain subscription.
+    private func prefixes(_ session: SessionHandle) -> [ParsedTopic.Kind?] {
         if check.role == .unsubscribed { return matchingReplays.map(\.kind) }
         let groups = (session.pointee.cold?.share?.memberships ?? [])
             .map { syntax.parse(sharedName: $0.filter) }
             .filter {
                 TopicMatch.matches(filter: $0.inner.span.bytes, topic: check.topic.span.bytes)
             }
-        return check.role == .groupMember && !groups.isEmpty ? groups.map(\.kind) : [.plain]
+        return check.role == .groupMember && !groups.isEmpty ? groups.map(\.kind) : [nil]
     }
 
     private func denial(_ action: TopicAction, _ topic: ParsedTopic, _ access: AccessState)
@@ -193,19 +219,24 @@ struct DeliveryForecast {
 
     // MARK: The receiver
 
-    private func sizeFinding(
-        _ session: SessionHandle
-    ) -> Finding? {
+    private func sizeFinding(_ verdict: DeliveryVerdict, _ session: SessionHandle) -> Finding? {
         let limit = session.pointee.packetSizeMax
         guard limit != .max else { return nil }
-        let size = check.packetBytes(session.pointee.windows.version)
         let text = "The client accepts packets of at most \(limit) bytes (Maximum Packet Size)"
-        return size > Int(limit)
-            ? Finding("tooLarge", .prevents, text + ", and this one has \(size).")
-            : Finding("packetSizeLimit", .none, text + "; larger messages are dropped.")
+        guard case .refuse(.tooLarge) = verdict else {
+            return Finding("packetSizeLimit", .none, text + "; larger messages are dropped.")
+        }
+        // The client's packet lacks the prefix.
+        let seen = DeliveryCheck(
+            check.role, check.name,
+            topic: Array(check.topic.dropFirst(mountPoint?.prefix.count ?? 0)), qos: check.qos,
+            payloadBytes: check.payloadBytes)
+        let size = seen.packetBytes(session.pointee.windows.version)
+        return Finding("tooLarge", .prevents, text + ", and this one has \(size).")
     }
 
-    private func connectedQueue(_ session: SessionHandle) -> [Finding?] {
+    private func connectedQueue(_ verdict: DeliveryVerdict, _ session: SessionHandle) -> [Finding?]
+    {
         let isStored = session.pointee.windows.isStored
         let isBehind = !session.pointee.flags.isDisjoint(with: [.outputFull, .outputHeld])
         let state =
@@ -214,15 +245,14 @@ struct DeliveryForecast {
         if check.qos == .atMostOnce {
             let disk = isStored && settings.queueQoS0Offline ? diskFinding : nil
             guard isBehind else { return [disk] }
+            let dropsQoS0 = if case .refuse(.slowConsumer) = verdict { true } else { false }
             let text = dropsQoS0 ? "reads so slowly that QoS 0 is dropped" : "is behind"
             let effect: Finding.Effect = dropsQoS0 ? .prevents : .delays
             return [disk, Finding("slowConsumer", effect, "The client \(text): \(state)")]
         }
         let messages = isStored ? check.storedMessages : session.pointee.windows.queue.count
         let bytes = isStored ? check.storedBytes : session.pointee.windows.queue.byteCount
-        let mustWait =
-            isBehind || !session.pointee.windows.hasSendQuota
-            || !session.pointee.windows.queue.isEmpty
+        let mustWait = isBehind || !deliverer.hasRoom(for: check.qos, by: .live, session)
         let backlog = Finding(
             "slowConsumer", .delays,
             "The client is behind: \(messages) messages are queued, \(state)")
