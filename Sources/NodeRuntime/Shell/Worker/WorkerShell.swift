@@ -17,6 +17,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
     struct ListenerTraits: Sendable {
         var name: String
         var tenant: TenantName?
+        var takesUserAsClientID: Bool
         /// Set on WebSocket listeners.
         var upgrade: UpgradeOptions?
         /// Whether the listener uses TLS, so that a client may have presented a certificate.
@@ -39,6 +40,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         init(_ listener: NodeOptions.Listener, seed: UInt64) {
             name = listener.name
             tenant = listener.tenant
+            takesUserAsClientID = listener.takesUserAsClientID
             upgrade = listener.upgrade
             usesTLS = listener.socket.tls != nil
             connectTimeout = listener.connectTimeout
@@ -272,6 +274,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
     static func name(of peer: PeerAddress, _ traits: ListenerTraits) -> PeerName {
         var name = PeerName(
             address: peer.ip, port: peer.port, listener: traits.name, tenant: traits.tenant)
+        name.takesUserAsClientID = traits.takesUserAsClientID
         name.isRelayed = traits.isRelayed
         name.notLocalReason = traits.notLocalReason
         return name

@@ -15,6 +15,8 @@ struct ConnectHandshake {
     /// Whether part of a first packet has arrived, which means that the connection is not just a
     /// health check.
     private(set) var hasSentBytes = false
+    /// Whether the client has sent an empty ID, even if `packet` has got another.
+    private(set) var awaitsClientID = false
     /// The number of times that the claim was retried because another user still held the client
     /// id.
     private var claimRetries: UInt8 = 0
@@ -36,9 +38,12 @@ struct ConnectHandshake {
 
     mutating func begin(_ packet: ConnectPacket, size: Int, now: Instant) {
         self.packet = packet
+        awaitsClientID = packet.clientID.isEmpty
         packetSize = UInt32(clamping: size)
         readAt = LatencyMetrics.stamp(now)
     }
+
+    mutating func replaceClientID(with clientID: [UInt8]) { packet?.clientID = clientID }
 
     /// The client connects without the will that it asked for.
     mutating func removeWill() { packet?.will = nil }

@@ -52,7 +52,7 @@ extension ConnectPacket {
         properties.maximumQoS = QoS(rawValue: UInt8(settings.maximumQoS)) ?? .exactlyOnce
         properties.retainAvailable = settings.retainEnabled
         properties.maximumPacketSize = UInt32(clamping: settings.packetBytesMax)
-        if clientID.isEmpty { properties.assignedClientID = session.pointee.clientID }
+        if cold.handshake.awaitsClientID { properties.assignedClientID = session.pointee.clientID }
         properties.topicAliasMaximum = UInt16(clamping: settings.topicAliasMax)
         properties.wildcardSubscriptionAvailable = settings.wildcardSubscriptionEnabled
         properties.subscriptionIDAvailable = settings.subscriptionIdentifierEnabled

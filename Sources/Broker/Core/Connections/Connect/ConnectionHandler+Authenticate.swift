@@ -7,6 +7,11 @@ extension ConnectionHandler {
     func authenticate(_ packet: ConnectPacket, _ session: SessionHandle) {
         services.pauseInput(session, for: .controlPacket)
         var request = AuthenticationRequest(packet, from: session.pointee.cold?.peer)
+        // A login method may derive rights from the client ID, so it must not see an ID that the
+        // client is free to choose. The user itself is not known yet.
+        if session.pointee.cold?.peer?.takesUserAsClientID == true {
+            request.clientID = request.username ?? ""
+        }
         request.cancellation = accessChecker.nextCancellation
         let token = session.token
         if let result = services.port.authenticate(request, token: token) {
@@ -40,6 +45,10 @@ extension ConnectionHandler {
                 reauthenticated(principal, data, session)
                 return
             }
+            if cold.peer?.takesUserAsClientID == true {
+                guard !principal.user.isEmpty else { return refuse(Self.noUser, session) }
+                cold.handshake.replaceClientID(with: Array(principal.user.utf8))
+            }
             cold.handshake.connack = principal.connack
             checkTenantRules(principal, session)
         case .refused(let refusal): refuse(refusal, session)
@@ -59,6 +68,11 @@ extension ConnectionHandler {
                     ? .badMethod("no authenticator supports this method")
                     : .notAuthorized("no authenticator recognizes this client"), session)
         }
+    }
+
+    private static var noUser: AuthenticationRefusal {
+        .notAuthorized("the listener takes the user as the client ID, and the client has no user")
+            .naming(option: "listeners.NAME.userAsClientID")
     }
 
     private func refuse(_ refusal: AuthenticationRefusal, _ session: SessionHandle) {

@@ -9,6 +9,8 @@ package struct PeerName: Equatable, Sendable {
     /// Name of the listener.
     package var listener: String
     package var tenant: TenantName?
+    /// The listener's option `userAsClientID`.
+    package var takesUserAsClientID = false
     /// Whether the address came from a PROXY header or X-Forwarded-For, and so differs from the
     /// socket's peer address.
     package var isRelayed = false
