@@ -30,8 +30,7 @@ enum RuleFile {
         return text
     }
 
-    /// The request that restores exported rules, with any denial that has no effect. It has the
-    /// member for that only if needed, because 0.10.0 refuses it.
+    /// The request that restores exported rules, with any denial that has no effect.
     static func restoring(_ body: JSONValue) -> JSONValue {
         let format = body["format"]?.text.flatMap(AccessFormat.init(rawValue:)) ?? .apus
         let rules = StoredRules(tenant: nil, format: format, text: body["text"]?.text ?? "")

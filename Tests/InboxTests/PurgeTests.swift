@@ -60,13 +60,4 @@ struct PurgeTests {
         purge(host, through: found.newest)
         #expect(host.machine.storedSessions == 1)
     }
-
-    @Test("the command is malformed before version 9")
-    func version() throws {
-        var client = TestClient("backend")
-        try client.connect(host)
-        host.version = .backlogs
-        #expect(purge(host, through: .max) == nil)
-        #expect(host.machine.storedSessions == 1)
-    }
 }

@@ -85,11 +85,6 @@ struct ClusterModel {
         {
             throw SettingError.contradiction(conflict)
         }
-        if let ban = record as? StoredBan, let number = constraints?[\.clusterVersion]?.integer,
-            let refusal = ban.refusal(in: ClusterVersion(rawValue: UInt8(clamping: number)))
-        {
-            throw QueueError(.conflict, refusal)
-        }
         // Measuring a tenant for each of a million users is slow, so see `checkQuota`.
         if change.key.kind == .rules { try checkQuota(for: [record]) }
     }

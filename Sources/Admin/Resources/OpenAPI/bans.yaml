@@ -111,8 +111,7 @@ schemas:
         description: False lets the keys of the tenant replace or delete the ban. By default, a ban that a key without
           a tenant stores is locked.
       noWill:
-        description: True discards the wills of the banned clients, which are otherwise published. Refused with 409
-          (upgradeIncomplete) before cluster version 9.
+        description: True discards the wills of the banned clients, which are otherwise published.
   BanImport:
     properties:
       bans:

@@ -70,7 +70,7 @@ operations:
     tags: [tenants]
     summary: Delete a tenant.
     description: Delete its sinks, sources, streams and declared groups first. During a purge, the tenant's clients and
-      publishes are refused, and a request that stores a record for it gets 409. The route needs cluster version 9.
+      publishes are refused, and a request that stores a record for it gets 409.
     parameters:
       name:
         description: The name of the tenant.

@@ -238,7 +238,7 @@ package enum WillOutcome: UInt8, Sendable, CaseIterable {
 /// Retain As Published and Retain Handling in the codec's layout, and `apiMark`.
 package struct StoredSubscription: Equatable, Sendable {
     /// The bit of `options` that is set if the API has added the subscription. MQTT reserves it, so
-    /// no client can set it. Needs `ClusterVersion.marksAPISubscriptions`.
+    /// no client can set it. Stored from `ClusterVersion.purges` on.
     package static let apiMark: UInt8 = 0x40
     /// The `options` of a route that a `HandOver` keeps. No subscription has this retain handling.
     package static var endedMark: UInt8 { 0x30 }

@@ -3,7 +3,7 @@ import Base
 /// Says that a queue's entry is the copy of a message that was sent to a client directly, and that
 /// the client did not acknowledge in time.
 ///
-/// From `ClusterVersion.deliversDirectly` on, the mark precedes the entry's subscription
+/// From `ClusterVersion.purges` on, the mark precedes the entry's subscription
 /// identifiers. No identifier of a client has bit 30, and no word of a mark has the bit of an
 /// `OrderedGroupMark`.
 ///

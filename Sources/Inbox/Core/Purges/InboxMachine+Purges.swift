@@ -16,7 +16,6 @@ import RangeAPI
 /// The queues of sinks, streams and declared groups go with their definitions.
 extension InboxMachine {
     func purge(_ command: PurgeCommand, _ position: ApplyPosition, _ output: MachineOutput) {
-        guard version.recordsPurges else { return output.result.append(status: .malformed) }
         let (records, next) = slice(
             of: command.tenant, from: command.firstBucket, toEnd: command.through > 0
         ) { command.user.isEmpty ? hasTenantData($0) : isSession($0, of: command.user) }

@@ -1,7 +1,7 @@
 import Base
 
 /// Counts or removes a part of the data of a deleted tenant or user, from `firstBucket` on. Its
-/// result is a `PurgeResult`. Sent from `ClusterVersion.recordsPurges`.
+/// result is a `PurgeResult`.
 ///
 /// It removes only records whose incarnation is at most `through`. The sender takes that number
 /// from an earlier result, so a command that arrives late spares the records of a successor.

@@ -123,7 +123,6 @@ extension InboxMachine {
     // MARK: Removing
 
     func withdraw(_ command: WithdrawCommand, _ output: MachineOutput) {
-        guard version.withdrawsMessages else { return output.result.append(status: .malformed) }
         var result = WithdrawResult()
         for var wanted in command.queues {
             let index = find(SessionName(tenant: command.tenant, clientID: wanted.clientID))

@@ -1,7 +1,7 @@
 import Base
 
 /// Asks for the next queued messages that `clients purge` selects. The response is a
-/// `WithdrawalPage`. Sent from `ClusterVersion.withdrawsMessages`.
+/// `WithdrawalPage`.
 package struct WithdrawalQuery: Equatable, Sendable, WireRecord {
     package private(set) var tenant: [UInt8]
     package private(set) var filter: [UInt8]

@@ -65,15 +65,6 @@ package struct StoredBan: StoredRecord {
         return Self.hasControls(reason) ? "the reason cannot contain control characters" : nil
     }
 
-    /// Why a cluster with this version cannot store the ban; nil if it can.
-    package func refusal(in version: ClusterVersion) -> String? {
-        if case .certificate = target, !version.identifiesCertificates {
-            return ClusterVersion.purges.refusal(of: "bans of certificates")
-        }
-        guard discardsWills, !version.bansWills else { return nil }
-        return ClusterVersion.purges.refusal(of: "bans that discard wills")
-    }
-
     private static func hasControls(_ text: String) -> Bool {
         text.unicodeScalars.contains { $0.value < 0x20 || (0x7F...0x9F).contains($0.value) }
     }

@@ -116,9 +116,7 @@ final class RetainedWorkload: Workload {
         dying?.leave()
         dying = nil
         world.wait(Self.roundTime) { running.isEmpty }
-        // An older cluster version does not order the writers.
-        let isNewest = world.scenario[.version] == Setting.version.standard
-        guard isNewest, !world.scenario.allowsDataLoss else { return }
+        guard !world.scenario.allowsDataLoss else { return }
         var wrong: [String] = []
         world.retry("subscribers to agree with the store: \(wrong.prefix(4))", within: 5_000) {
             let fresh = SteadyClient(
