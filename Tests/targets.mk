@@ -391,7 +391,8 @@ elastic: deps ## check splits, joins and replica changes on real nodes [CHECKS="
 		Tests/Checker/elastic.py $$check $(ARGS) || exit 1; \
 	done
 
-# OLD_APUS names a program of the last release, and RELEASE_0_10 one of 0.10.0. The default is to build them.
+# OLD_APUS names a program of the last release, RELEASE_0_10 one of 0.10.0, and RELEASE_0_11 one of 0.11.0.
+# The default is to build them.
 # PATCHED=1 instead upgrades this checkout to a copy with a further cluster version.
 upgrade-test: deps ## upgrade three nodes from the last release under load, with a rollback [OLD_APUS=path] [PATCHED=1]
 	$(call build,apus)
@@ -399,8 +400,10 @@ upgrade-test: deps ## upgrade three nodes from the last release under load, with
 
 UPGRADE_FROM_RELEASE = old="$(or $(OLD_APUS),$$(Tests/System/Compatibility/build-release.sh))" && \
 	Tests/Checker/upgrade.py --from-release "$$old" $(PROGRAMS)/apus && \
-	old="$(or $(RELEASE_0_10),$$(Tests/System/Compatibility/build-release.sh 0.10.0))" && \
-	OLD_APUS="$$old" APUS_BINARY=$(PROGRAMS)/apus python3 -B Tests/System/Compatibility/mixed_starts.py --verbose
+	release10="$(or $(RELEASE_0_10),$$(Tests/System/Compatibility/build-release.sh 0.10.0))" && \
+	release11="$(or $(RELEASE_0_11),$$(Tests/System/Compatibility/build-release.sh 0.11.0))" && \
+	RELEASE_0_10="$$release10" RELEASE_0_11="$$release11" APUS_BINARY=$(PROGRAMS)/apus \
+		python3 -B Tests/System/Compatibility/mixed_starts.py --verbose
 UPGRADE_TO_PATCHED = Tests/System/Compatibility/build-next.sh $(SWIFT) build $(RELEASE) --product apus && \
 	Tests/Checker/upgrade.py $(PROGRAMS)/apus .build-next/.build/release/apus
 

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Writes the data directories in Acknowledged, whose logs hold acknowledgements of cluster versions 2 to 7.
+"""Writes the data directories in Acknowledged, whose logs hold acknowledgements of cluster versions 2 to 8.
 
-Release 0.10.0 runs each version until it is finalized, so it writes them all, from the archive of each version's
-release. An offline session gets 200 messages, returns, and acknowledges them. It then gets ten more, and the node is
-killed. All of that is only in the log. The other archives have no message that was queued and then acknowledged.
+Release 0.10.0 runs each version until it is finalized, so it can write them all, from the archive of each version's
+release. 0.11.0 can write version 8. An offline session gets 200 messages, returns, and acknowledges them. It then gets
+ten more, and the node is killed. All of that is only in the log. The other archives have no message that was queued and
+then acknowledged.
 """
 
 import argparse
@@ -17,7 +18,7 @@ from broker import Failure, Node, wait_until  # noqa: E402
 from client import Client  # noqa: E402
 
 HERE = Path(__file__).resolve().parent
-RELEASES = {2: "02dc78f8", 3: "a44ef866", 4: "d822905c", 5: "4f4ba2b2", 6: "4e72cfc3", 7: "e8bafa23"}
+RELEASES = {2: "02dc78f8", 3: "a44ef866", 4: "d822905c", 5: "4f4ba2b2", 6: "4e72cfc3", 7: "e8bafa23", 8: "e1294937"}
 SESSION, TOPIC = "reader", "readings"
 ACKNOWLEDGED, WAITING = range(200), range(200, 210)
 

@@ -16,7 +16,8 @@ The folders differ as follows:
 - a44ef866 is from 0.5.0. It also has the paused sink `copy`, which republishes 50 messages to `copied/0` to `copied/4`.
 - d822905c is from 0.6.0. It also has 50 messages on `log/0` to `log/4`, both in the stream `log` and queued for the
   declared group `keyed`. The session `historian` has replayed half of them. A delayed message waits for `later/x`.
-- 4f4ba2b2 (0.7.0), 4e72cfc3 (0.8.0), e8bafa23 (0.9.0) and e1294937 (0.10.0) have the same content as d822905c.
+- 4f4ba2b2 (0.7.0), 4e72cfc3 (0.8.0), e8bafa23 (0.9.0), e1294937 (0.10.0) and 49500b1f (0.11.0) have the same content
+  as d822905c.
 - From format-2 (0.4.0) on, archive.py writes the data. It adds a delayed will to `device-0`, a split inbox range, and
   the tenant `staff` with settings, a user, rules and a ban.
 - From format-3 (0.5.0) on, the data also has what format3.py describes.
@@ -66,15 +67,16 @@ from interface import Interface, is_announced  # noqa: E402
 HERE = Path(__file__).resolve().parent
 FIRST_RELEASE = HERE / "format-1"
 SINK_RELEASE = HERE / "a44ef866"
-STREAM_RELEASES = [HERE / commit for commit in ["d822905c", "4f4ba2b2", "4e72cfc3", "e8bafa23", "e1294937"]]
+STREAM_RELEASES = [
+    HERE / commit for commit in ["d822905c", "4f4ba2b2", "4e72cfc3", "e8bafa23", "e1294937", "49500b1f"]]
 PLANT_RELEASES = [HERE / "02dc78f8", SINK_RELEASE, *STREAM_RELEASES]
 INTERFACES = HERE / "Interfaces"
 KINDS = ["single", "cluster", "backup"]
 PORT_IN_USE = "a former port of the nodes is in use, and a network namespace needs root"
 # A start raises data from 0.4.0 on to this format, unless it has a later one.
-OLDEST_FORMAT = 8
+OLDEST_FORMAT = 9
 # Older data and a restored backup get this format.
-NEWEST_FORMAT = 9
+NEWEST_FORMAT = 10
 CLONE_NEWNET, SIOCSIFFLAGS, IFF_UP = 0x40000000, 0x8914, 1
 
 
