@@ -4,6 +4,7 @@ import collections
 import contextlib
 import json
 import queue
+import threading
 import time
 
 from harness import PATIENCE_SECONDS, wait_until
@@ -97,6 +98,29 @@ class Subscriber(Receiver):
 
     def why(self, **query):
         return self.tenant.api("GET", "/why", client=self.name, **query)
+
+
+class Quick(Subscriber):
+    """A persistent subscriber that acknowledges at once, so that its messages can go directly."""
+
+    clean, excused = False, NO_PREFIX
+
+    def open(self, tenant, is_stalled=False):
+        super().open(tenant)
+        self.arrivals, is_closing = queue.Queue(), threading.Event()
+
+        def follow():
+            while not is_closing.is_set():
+                with contextlib.suppress(TimeoutError):
+                    self.arrivals.put(Subscriber.read(self, 0.1))
+
+        thread = threading.Thread(target=follow, daemon=True)
+        thread.start()
+        tenant.callback(thread.join)
+        tenant.callback(is_closing.set)
+
+    def read(self, seconds):
+        return self.arrivals.get(timeout=seconds)
 
 
 class Offline(Subscriber):
@@ -224,3 +248,8 @@ def receivers():
         Replay("mounted-replay", spellings=[replay, stream], **mounted),
         Retained("mounted-retained", **mounted),
     ]
+
+
+def quick_receivers():
+    """A message for more than four queues is stored, so these have a round of their own."""
+    return [Quick("quick"), Quick("mounted-quick", listener="mounted-readers", mount_point="m/")]

@@ -17,7 +17,7 @@ import matrix_coverage
 from harness import wait_until
 from login_database import QUERY, LoginDatabase
 from matrix_entrances import USER, Probe, Will, entrances
-from matrix_receivers import Sink, Subscriber, receivers
+from matrix_receivers import Sink, Subscriber, quick_receivers, receivers
 from matrix_tenant import DatabaseTenant, Tenant
 from mqtt_client import Message
 
@@ -230,6 +230,49 @@ class Rounds(LoginRounds):
             with self.cell("order", entrance, receiver):
                 self.assertEqual(received, sent)
         self.check_drops()
+
+    def publish_directly(self, client, topic, count):
+        """Publishes until a message has reached `count` subscribers directly. Returns the payloads."""
+        def direct_count():
+            return sum(node.metrics().get("apus_deliveries_direct_total", 0) for node in self.nodes)
+
+        payloads, before = [], direct_count()
+
+        def attempt():
+            for _ in range(20):
+                payloads.append(str(len(payloads)))
+                self.assertEqual(client.publish(topic, payloads[-1]), 0)
+            return direct_count() >= before + count
+
+        wait_until(attempt, f"messages on {topic} go directly")
+        return payloads
+
+    def test_messages_that_go_directly_obey_the_same_rules(self):
+        """`m/#` also matches the topic `m`, which is outside the mount point `m/`."""
+        self.open_tenant("direct")
+        self.tenant.set_rules(["deny subscribe m/+/secret"])
+        self.entrances, self.receivers = entrances(), quick_receivers()
+        self.cells = list(itertools.product(self.entrances, self.receivers))
+        for row in self.receivers + self.entrances:
+            row.open(self.tenant)
+        expected = {row: [] for row in self.receivers}
+        for topic in ("m", "m/operator/secret"):
+            payloads = self.publish_directly(self.operator, "m/operator/ok", len(self.receivers))
+            self.assertEqual(self.operator.publish(topic, "refused"), 0)
+            for row in self.receivers:
+                expected[row] += [("m/operator/ok", payload) for payload in payloads]
+                expected[row] += [(topic, "refused")] if topic == "m" and not row.mount_point else []
+        for row in self.receivers:
+            with self.cell("direct", row):
+                self.assertFalse(row.read_until(expected[row]))
+        probes = [Probe("secret", "secret"), Probe("ok", "ok")]
+        self.send(probes)
+        self.check_received("beside direct messages", lambda *_: probes[1:])
+        for row in self.receivers:
+            with self.cell("direct", row):
+                own = [one[:2] for one in row.deliveries if one.topic == "m" or one.topic.startswith("m/operator/")]
+                self.assertEqual(own, expected[row])
+        self.check_drops(noSubPermission=len(self.cells) + len(self.receivers) + 1)
 
     def test_a_new_subscriber_gets_what_follows_its_suback_in_order(self):
         """The search for retained messages finds some that are committed, but still wait behind earlier ones."""
