@@ -122,6 +122,8 @@ extension ClusterVersion {
     @inlinable package var keepsLeasesOfLeavers: Bool { self >= .purges }
     /// An ended member of an ordered group keeps its route until its backlog is delivered.
     @inlinable package var keepsRoutesOfHandOvers: Bool { self >= .purges }
+    /// A retain command may name the worker that fans its message out.
+    @inlinable package var ordersRetainedFanOut: Bool { self >= .purges }
     /// The will of a lost connection has the time at which its node's epoch was fenced.
     @inlinable package var timesFencedWills: Bool { self >= .purges }
 }

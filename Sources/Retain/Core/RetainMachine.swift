@@ -103,16 +103,15 @@ package final class RetainMachine: RangeMachine {
         do throws(ByteShortage) {
             let first = try reader.readUInt8(command)
             let newFlags = position.version.ordersRetainedWills ? RetainAction.hasCondition : 0
-            let flags = RetainAction.hasSource | newFlags | RetainAction.hasWriter
+            let writerFlag = position.version.ordersRetainedFanOut ? RetainAction.hasWriter : 0
+            let flags = RetainAction.hasSource | newFlags | writerFlag
             guard let action = RetainAction(rawValue: first & ~flags) else { throw ByteShortage() }
             var origin = Origin(position: position)
             if first & RetainAction.hasSource != 0 {
                 origin.source = try OutboxSource(command, &reader)
             }
             if first & newFlags != 0 { origin.will = try WillCondition(command, &reader) }
-            if first & RetainAction.hasWriter != 0 {
-                origin.writer = try RetainWriter(command, &reader)
-            }
+            if first & writerFlag != 0 { origin.writer = try RetainWriter(command, &reader) }
             let tenant = command.array(try reader.takeLengthPrefixed16(command))
             switch action {
             case .set: return try set(tenant, command, &reader, origin, output)
