@@ -24,7 +24,8 @@ struct FieldPrinter {
         "AdminSearch.certificateEnd": "nil", "AdminSession.mountPoint": "''",
         "AdminConnection.mountPoint": "''", "AdminConnection.certificate": "nil",
         "MetricsSnapshot.topics": "[]", "Tenant.expiringCertificates": "0",
-        "GroupLeaveCommand.isConnected": "false",
+        "GroupLeaveCommand.isConnected": "false", "AttachResult.move": "nil",
+        "SessionSummary.isMoving": "false",
     ]
 
     private(set) var cases: [String: Cases] = [:]

@@ -57,7 +57,7 @@ package struct InboxRestore {
             takenIdentities.insert(
                 PendingSources.identity(ofEntry: sequence, inGroup: record.name.clientID))
         case .message(let body?, _): bodyRanges[body, default: 0] |= 1 << range(of: record.bucket)
-        case .intent(let carrier): if carrier != .home { oldNodes.insert(carrier.node) }
+        case .intent(let carrier): if !carrier.isHomeWorker { oldNodes.insert(carrier.node) }
         case .obsolete, .subscription, .message, .body, .member, .mark, .streamMessage,
             .delayedMessage, .other:
             break

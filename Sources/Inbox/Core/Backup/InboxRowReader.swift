@@ -117,7 +117,7 @@ package struct InboxRowReader {
             return key.u64() >= firstOffset && !isErased ? .streamMessage : .other
         case .delayed: return .delayedMessage
         case .outbox, .will, .idempotency, .streamSegment, .streamSlot, .replay, .declaration,
-            .formerGroups:
+            .formerGroups, .setAside, .mountPoint:
             return .other
         }
     }

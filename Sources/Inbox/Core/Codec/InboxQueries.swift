@@ -279,7 +279,7 @@ package struct ClaimResponse: Equatable, Sendable {
     /// `attach`.
     package var sentThrough: UInt64 = 0
     /// Set if the claimant's user has had the persistent session before: the mount point of that
-    /// session, which is empty if it has none.
+    /// session, which is empty if it has none. Nil from `ClusterVersion.movesMountPoints` on.
     package var mountPoint: [UInt8]?
 
     package init(status: InboxStatus) { self.status = status }
@@ -369,6 +369,8 @@ package struct SessionSummary: Equatable, Sendable, InboxResponse {
     package var isLeavingGroups = false
     /// Empty if the session has none.
     package var mountPoint: [UInt8] = []
+    /// Whether the routes have yet to follow the session to its mount point; see `MoveResult`.
+    package var isMoving = false
 
     package init() {}
 
@@ -397,6 +399,7 @@ package struct SessionSummary: Equatable, Sendable, InboxResponse {
         wire.field(&openIntents)
         wire.field(&offlineSince)
         wire.flag(&isLeavingGroups, flags[16])
+        wire.flag(&isMoving, flags[128])
         if wire.has(flags[32], if: !handOver.isEmpty) { wire.field(&handOver) }
         if wire.has(flags[64], if: !mountPoint.isEmpty) { wire.bytes16(&mountPoint) }
     }

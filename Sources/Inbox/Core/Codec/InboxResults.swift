@@ -66,6 +66,8 @@ package struct AttachResult: Equatable, Sendable, InboxResponse {
     package var hasMoreSubscriptions = false
     package var subscriptions: [StoredSubscription] = []
     package var unfinishedReplays: [UnfinishedReplay] = []
+    /// Nil if a move asks nothing of the connection.
+    package var move: MoveResult?
 
     package init() {}
 
@@ -86,6 +88,7 @@ package struct AttachResult: Equatable, Sendable, InboxResponse {
         wire.field(&queuedMessages)
         wire.field(&queuedBytes)
         wire.field(&discardedSubscriptions)
+        wire.field(&move, flags[128])
         wire.list(&inboundPacketIDs, .u16)
         wire.list(&subscriptions, .u16)
         guard wire.continues(if: !unfinishedReplays.isEmpty || !fingerprints.isEmpty) else {

@@ -24,7 +24,8 @@ package enum InboxStatus: UInt8, Sendable, CaseIterable {
     /// The packet ID or idempotency key is already recorded. Nothing was added.
     case duplicate = 9
     /// The message was stored, but the outbox is more than half full. The response to the publisher
-    /// should be delayed a little.
+    /// should be delayed a little. For an attach: nothing was changed, because too many routes of
+    /// the session have yet to change.
     case crowded = 10
     /// The idempotency key is recorded for a different message. Nothing was added.
     case keyReused = 11
@@ -164,6 +165,11 @@ package struct IntentCarrier: Equatable, Sendable {
 
     /// The range's home worker is responsible.
     package static let home = IntentCarrier(node: NodeID(0), epoch: LivenessEpoch(0))
+    /// The same, for the intents that move a session to another mount point. Its CONNACK waits for
+    /// them. From `ClusterVersion.movesMountPoints` on.
+    package static let move = IntentCarrier(node: NodeID(0), epoch: LivenessEpoch(1))
+
+    var isHomeWorker: Bool { node == NodeID(0) }
 
     func encode(into writer: inout ByteWriter) {
         writer.append(bigEndian: node.rawValue)

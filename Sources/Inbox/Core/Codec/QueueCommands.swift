@@ -381,6 +381,9 @@ package enum AcknowledgementKind: UInt8, Sendable, CaseIterable {
     /// Group inboxes only: the member's connection ends, and had no other message in flight. The
     /// lease ends with the member. From `ClusterVersion.definitions` on.
     case failedAlone = 4
+    /// Sessions only: the message is outside the connection's mount point, and stays in the queue.
+    /// From `ClusterVersion.movesMountPoints` on.
+    case setAside = 5
 }
 
 /// Acknowledgements of entries of several sessions of one tenant.
@@ -422,6 +425,8 @@ package struct AcknowledgeCommand: Equatable, Sendable {
         self.tenant = tenant
         self.items = items
     }
+
+    var setsAside: Bool { items.contains { $0.entries.contains { $0.kind == .setAside } } }
 
     var reportsFailure: Bool {
         items.contains { $0.entries.contains { $0.kind == .rejected || $0.kind == .failedAlone } }

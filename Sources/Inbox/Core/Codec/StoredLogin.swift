@@ -1,13 +1,14 @@
 import Base
 
 /// The bytes of `AttachCommand.login`: a `SessionLogin`, which the inbox does not read, and from
-/// `ClusterVersion.hasMountPoints` on the mount point of the session.
+/// `ClusterVersion.purges` on the mount point of the session.
 ///
 /// ```
 ///   [FF | mount point bytes16] | SessionLogin, which never begins with FF
 /// ```
 package struct StoredLogin {
-    private static var marker: UInt8 { 0xFF }
+    /// The first byte if the session has a mount point.
+    static var marker: UInt8 { 0xFF }
 
     /// Empty if the session has none.
     let mountPoint: UnsafeRawBufferPointer

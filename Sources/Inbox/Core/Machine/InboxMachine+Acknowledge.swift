@@ -6,7 +6,7 @@ extension InboxMachine {
     func acknowledge(
         _ command: AcknowledgeCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
-        guard version.hasGroupFailures || !command.reportsFailure else {
+        guard version.movesMountPoints || isKnownToVersion(command) else {
             return output.result.append(status: .malformed)
         }
         var result = BatchResult(statuses: [])
@@ -15,6 +15,10 @@ extension InboxMachine {
         }
         output.result.append(status: .ok)
         result.encode(into: &output.result)
+    }
+
+    private func isKnownToVersion(_ command: AcknowledgeCommand) -> Bool {
+        !command.setsAside && (version.hasGroupFailures || !command.reportsFailure)
     }
 
     private func acknowledge(
@@ -29,6 +33,7 @@ extension InboxMachine {
         }
         if isGroup { endLeases(item, index) }
         guard let queue = session.pointee.queue else { return .ok }
+        var setsAside = false
         for entry in item.entries[removeOldest(item.entries, index, queue, output)...] {
             guard let at = queue.index(of: entry.sequence) else { continue }
             switch entry.kind {
@@ -42,8 +47,11 @@ extension InboxMachine {
             case .released: if isGroup { returnEntry(index, at, output) }
             case .rejected: session.pointee.leases?.reject(entry.sequence)
             case .failedAlone: session.pointee.leases?.confirmFailure(of: entry.sequence)
+            case .setAside: setsAside = !isGroup
             }
         }
+        if setsAside { setAside(item.entries, of: index, queue, output) }
+        if !queue.denied.isEmpty { dropExcessSetAside(index, queue, output) }
         resumeDelivery(index, output)
         if !isGroup { trim(index) }
         return .ok

@@ -382,6 +382,14 @@ extension InboxMachine {
     }
 }
 
+extension QueueLimits {
+    @inline(__always)
+    func hasHalfLeft(messages: UInt32, bytes: UInt64) -> Bool {
+        (messagesMax == 0 || messages <= messagesMax / 2)
+            && (bytesMax == 0 || bytes <= bytesMax / 2)
+    }
+}
+
 extension QueueCapacity {
     fileprivate func isNearlyFull(_ queue: SessionQueue) -> Bool {
         queue.reliableMessages > InboxLimits.nearlyFull(messages)
@@ -402,8 +410,7 @@ extension SessionQueue {
     fileprivate var countedBytes: UInt64 { bytes &- UInt64(denied.bytes) }
 
     func isBelowHalf(_ limits: QueueLimits) -> Bool {
-        (limits.messagesMax == 0 || messages <= limits.messagesMax / 2)
-            && (limits.bytesMax == 0 || bytes <= limits.bytesMax / 2)
+        limits.hasHalfLeft(messages: messages, bytes: bytes)
     }
 
     /// Called on the leader after each insert. Returns true once when the queue passes three

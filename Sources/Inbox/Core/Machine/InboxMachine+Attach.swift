@@ -24,9 +24,14 @@ extension InboxMachine {
         if command.expirySeconds > 0, !isStored, isQuotaReached(command) {
             return output.result.append(status: .quotaExceeded)
         }
-        epochMax = max(epochMax, command.ownerEpoch.rawValue)
         var result = AttachResult()
         result.isSessionPresent = isStored && !command.cleanStart
+        if result.isSessionPresent, mayMove(index, command),
+            !move(index, to: command, &result, output)
+        {
+            return output.result.append(status: .crowded)
+        }
+        epochMax = max(epochMax, command.ownerEpoch.rawValue)
         if index >= 0 {
             result.hasCancelledWill =
                 settleWillAtTakeover(index, command, position, output)
@@ -87,6 +92,9 @@ extension InboxMachine {
         }
         setPrincipal(command.principal, of: index)
         session.pointee.bytes.setLogin(command.login)
+        if command.login.count > SessionBytes.loginBytesMax {
+            keepLongPrefix(of: command, index, output)
+        }
         session.pointee.ownerEpoch = command.ownerEpoch.rawValue
         session.pointee.expirySeconds = command.expirySeconds
         session.pointee.expiresAt = 0
@@ -146,7 +154,15 @@ extension InboxMachine {
             result.fingerprints = unreleased.map(\.fingerprint)
         }
         // The size of a result is bounded, and the subscriptions have further pages.
-        let taken = result.fingerprints.count * MemoryLayout<MessageFingerprint>.size
+        var taken = result.fingerprints.count * MemoryLayout<MessageFingerprint>.size
+        if let move = result.move {
+            // A message of a group that does not fit is set aside like any other.
+            if taken + move.byteCount > InboxLimits.subscriptionPageBytes {
+                result.move?.formerGroups = []
+            } else {
+                taken += move.byteCount
+            }
+        }
         let page = subscriptionPage(
             index, skip: 0, bytesMax: InboxLimits.subscriptionPageBytes - taken)
         result.subscriptions = page.subscriptions
@@ -235,6 +251,7 @@ extension InboxMachine {
         setUnfinished([], of: index, output)
         let dropped = removeQueue(index, output)
         reportDropped(index, reason, dropped, output)
+        if sessions[index].pointee.extras?.mount != nil { removeMount(index, output) }
         removeInboundAndSources(index, output)
         putCounters(index, output)
         setKind(index, .residue)

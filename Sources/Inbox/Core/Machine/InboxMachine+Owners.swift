@@ -107,11 +107,11 @@ extension InboxMachine {
             result.incarnation = session.pointee.incarnation
             result.expirySeconds = session.pointee.expirySeconds
             result.sentThrough = sentThrough(record)
-            let login = session.pointee.bytes.login
-            if version.hasMountPoints, result.hasStoredSession, !login.isEmpty,
+            // Until a session can move, its next attach must repeat the prefix of its filters.
+            if !version.movesMountPoints, result.hasStoredSession,
                 session.pointee.bytes.principal.elementsEqual(owners.principal(owner))
             {
-                result.mountPoint = [UInt8](StoredLogin(login).mountPoint)
+                result.mountPoint = mountPoint(of: record)
             }
         }
         output.respond(ticket) { result.encode(into: &$0) }

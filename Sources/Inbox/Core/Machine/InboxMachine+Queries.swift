@@ -8,7 +8,7 @@ extension InboxMachine {
         var summary = SessionSummary()
         summary.clientID = [UInt8](session.pointee.bytes.clientID)
         summary.principal = [UInt8](session.pointee.bytes.principal)
-        summary.mountPoint = [UInt8](StoredLogin(session.pointee.bytes.login).mountPoint)
+        summary.mountPoint = mountPoint(of: index) ?? []
         summary.incarnation = session.pointee.incarnation
         summary.isStored = session.pointee.kind == .stored
         summary.isAttached = session.pointee.connection >= 0
@@ -34,6 +34,7 @@ extension InboxMachine {
             summary.openIntents = UInt32(extras.intents.count)
             summary.handOver = extras.handOver?.backlog ?? HandOverBacklog()
             summary.isLeavingGroups = isLeavingGroups(index)
+            summary.isMoving = isMoving(index)
         }
         return summary
     }

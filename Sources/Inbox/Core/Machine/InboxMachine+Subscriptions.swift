@@ -10,7 +10,8 @@ import RangeAPI
 /// worker, and are retried until they complete.
 ///
 /// Changes of one filter are serialized, because dist may receive them in any order. Until the
-/// intent of one change is completed, the next change returns `busy`.
+/// intent of one change is completed, the next change returns `busy`. Only a move to another mount
+/// point cannot wait; see `InboxMachine+MountPoints`.
 extension InboxMachine {
     /// Returns the persistent session that a command from its owner or from an administrator
     /// targets. Otherwise writes the error status and returns nil.
@@ -133,7 +134,7 @@ extension InboxMachine {
         emitIntents(index, from: first, output)
     }
 
-    private func deleteSubscription(_ index: Int32, _ filter: [UInt8], _ output: MachineOutput) {
+    func deleteSubscription(_ index: Int32, _ filter: [UInt8], _ output: MachineOutput) {
         sessions[index].pointee.bytes.removeSubscription(filter)
         sessions[index].pointee.subscriptionCount -= 1
         subscriptionTotal -= 1
@@ -161,7 +162,7 @@ extension InboxMachine {
         guard let oldest = numbers.first(where: { extras.intents[$0]?.incarnation == incarnation }),
             oldest < number, let other = extras.intents[oldest]
         else { return false }
-        if other.carrier == .home,
+        if other.carrier.isHomeWorker,
             other.emittedAt + InboxLimits.blockingIntentRetryMilliseconds <= time.milliseconds
         {
             emit(numbers.compactMap { extras.intents[$0] }, of: index, output)
@@ -169,7 +170,7 @@ extension InboxMachine {
         return true
     }
 
-    private func putSubscription(
+    func putSubscription(
         _ index: Int32, _ subscription: StoredSubscription, isNew: Bool, _ output: MachineOutput
     ) {
         let session = sessions[index]
@@ -224,14 +225,20 @@ extension InboxMachine {
         }
         guard let first = lost.first else { return false }
         keepReplays(of: lost, index, output)
-        for var intent in lost {
-            intent.carrier = .home
-            extras.intents.update(intent)
-            encode(intent, of: index)
-            put(output)
-        }
+        for intent in lost { reassign(intent, to: .home, of: index, output) }
         emitIntents(index, from: first.number, output)
         return true
+    }
+
+    func reassign(
+        _ intent: SessionExtras.Intent, to carrier: IntentCarrier, of index: Int32,
+        _ output: MachineOutput
+    ) {
+        var intent = intent
+        intent.carrier = carrier
+        extras(index).intents.update(intent)
+        encode(intent, of: index)
+        put(output)
     }
 
     func completeIntents(_ command: CompleteIntentsCommand, _ output: MachineOutput) {
@@ -265,6 +272,10 @@ extension InboxMachine {
                 // The intent's incarnation has ended, and the removal issued at its end may have
                 // reached dist before this addition.
                 removeLate(index, done, output)
+            } else if let done, done.carrier == .move {
+                // A move does not wait for earlier changes of its filters, so any may be late.
+                if done.leaves(wanted, of: result.incarnation) { continue }
+                repairRoute(index, filter, wanted, carrier: .move, output)
             } else if done.map({ command.isLate && !$0.leaves(wanted, of: result.incarnation) })
                 ?? true
             {
@@ -285,12 +296,14 @@ extension InboxMachine {
     /// workers applied the same intent, or when an intent was applied late and the subscription has
     /// changed since. In both cases the old change may have reached dist after a newer one.
     private func repairRoute(
-        _ index: Int32, _ filter: [UInt8], _ wanted: StoredSubscription?, _ output: MachineOutput
+        _ index: Int32, _ filter: [UInt8], _ wanted: StoredSubscription?,
+        carrier: IntentCarrier = .home, _ output: MachineOutput
     ) {
         guard sessions[index].pointee.hasRoomForIntent, keptRoute(for: filter, of: index) == nil
         else { return }
         let subscription = wanted ?? StoredSubscription(filter: filter, options: 0)
-        let number = addIntent(index, isAddition: wanted != nil, subscription, output)
+        let number = addIntent(
+            index, isAddition: wanted != nil, subscription, carrier: carrier, output)
         putCounters(index, output)
         emitIntents(index, from: number, output)
     }
@@ -372,14 +385,14 @@ extension InboxMachine {
     /// Sends the home worker its pending intents, starting at `number`.
     func emitIntents(_ index: Int32, from number: UInt64, _ output: MachineOutput) {
         let pending = sessions[index].pointee.extras?.intents.all(from: number) ?? []
-        emit(pending.filter { $0.carrier == .home }, of: index, output)
+        emit(pending.filter(\.carrier.isHomeWorker), of: index, output)
     }
 
     /// Sends the home worker the intents that have not been completed within their timeout.
     func emitOverdueIntents(_ index: Int32, _ output: MachineOutput) {
         let overdue = sessions[index].pointee.extras?.intents.all().filter {
             let patience =
-                $0.carrier == .home
+                $0.carrier.isHomeWorker
                 ? InboxLimits.retryMilliseconds : InboxLimits.abandonedMilliseconds
             return $0.emittedAt + patience <= time.milliseconds
         }
@@ -433,7 +446,7 @@ extension Session {
         most == SubscribeCommand.noneNew || most > 0 && subscriptionCount >= most
     }
 
-    fileprivate var hasRoomForIntent: Bool { extras?.intents.count ?? 0 < InboxLimits.intentsMax }
+    var hasRoomForIntent: Bool { extras?.intents.count ?? 0 < InboxLimits.intentsMax }
 
     fileprivate func hasIntent(_ filter: [UInt8]) -> Bool {
         extras?.intents.numbers(of: filter).isEmpty == false

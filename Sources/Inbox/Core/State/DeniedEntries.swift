@@ -1,5 +1,5 @@
 /// The messages of one queue that the rules denied when they were queued. They do not count towards
-/// the queue's limits; see `InboxMachine.screen`.
+/// the queue's limits; see `InboxMachine.screen`. The `SetAsideEntries` are counted here too.
 ///
 /// Equal on all replicas, and derived from the flags of the entries when a queue is loaded.
 struct DeniedEntries {
@@ -11,6 +11,12 @@ struct DeniedEntries {
     var isEmpty: Bool { reliableMessages == 0 && qos0Messages == 0 }
 
     func canCount(_ size: UInt32) -> Bool { size <= .max - bytes }
+
+    /// Whether these messages alone are more than a queue may hold.
+    func exceeds(_ limits: QueueLimits) -> Bool {
+        limits.messagesMax != 0 && max(reliableMessages, qos0Messages) > limits.messagesMax
+            || limits.bytesMax != 0 && bytes > limits.bytesMax
+    }
 
     mutating func count(_ entry: SessionQueue.Entry, _ sign: Int) {
         if entry.qos == 0 {

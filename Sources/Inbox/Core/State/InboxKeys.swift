@@ -58,6 +58,10 @@ package enum InboxKeys {
         case unfinishedReplays = 20
         case handOver = 21
         case formerGroups = 22
+        /// Suffix: sequence u64. One of the `SetAsideEntries`.
+        case setAside = 23
+        /// See `SessionMount.longPrefix`.
+        case mountPoint = 24
     }
 
     /// Returns the bucket of a session. Buckets distribute sessions over ranges.

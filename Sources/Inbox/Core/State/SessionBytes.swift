@@ -99,9 +99,11 @@ struct SessionBytes: ~Copyable {
         }
     }
 
-    /// A login of more than 255 bytes counts as unknown.
+    /// A longer login counts as unknown.
+    static var loginBytesMax: Int { Int(UInt8.max) }
+
     mutating func setLogin(_ bytes: [UInt8]) {
-        (bytes.count > UInt8.max ? [] : bytes).withUnsafeBytes {
+        (bytes.count > Self.loginBytesMax ? [] : bytes).withUnsafeBytes {
             if equal($0, login) { return }
             splice(loginOffset, Int(loginCount), $0)
             loginCount = UInt8($0.count)

@@ -93,6 +93,7 @@ final class SessionExtras {
     /// In no particular order.
     var replays: [StoredReplay] = []
     var unfinishedReplays: [UnfinishedReplay] = []
+    var mount: SessionMount?
 
     /// Leader only: outbox entries up to this sequence number have been sent for fan-out. 0 if none
     /// have.
@@ -117,7 +118,7 @@ final class SessionExtras {
         !hasWork && inbound.isEmpty && sources.isEmpty && group.isEmpty
             && idempotency.isEmpty && discarded == nil && stream == nil
             && replays.isEmpty && unfinishedReplays.isEmpty && delayed == nil
-            && formerGroups.isEmpty
+            && formerGroups.isEmpty && mount == nil
     }
 
     /// The delayed message that enters the outbox next, unless that is full.

@@ -497,6 +497,13 @@ final class SessionQueue {
         count(entries[index], 1)
     }
 
+    /// Adds an entry to the `DeniedEntries`, or removes it from them.
+    func setDenied(_ isDenied: Bool, at index: Int) {
+        guard entries[index].isDenied != isDenied else { return }
+        entries[index].flags ^= Entry.denied
+        denied.count(entries[index], isDenied ? 1 : -1)
+    }
+
     /// Marks an entry as taken by a group member. The entry stays in the queue and no longer
     /// expires.
     func take(at index: Int) {

@@ -39,18 +39,27 @@ extension InboxMachine {
     /// At least half of the queue is left to the session's other subscriptions.
     private func hasRoomForFeed(_ index: Int32) -> Bool {
         unpackQueue(index)
-        guard let queue = sessions[index].pointee.queue, queue.messages > 0 else { return true }
-        guard queue.isBelowHalf(sessions[index].pointee.limits) else { return false }
+        guard let queue = sessions[index].pointee.queue else { return true }
+        var (messages, bytes) = (queue.messages, queue.bytes)
+        // The client never takes the entries that are set aside, so a feed must not wait for that.
+        if !queue.denied.isEmpty, sessions[index].pointee.extras?.mount != nil {
+            messages -= queue.denied.reliableMessages + queue.denied.qos0Messages
+            bytes -= UInt64(queue.denied.bytes)
+        }
+        guard messages > 0 else { return true }
+        guard sessions[index].pointee.limits.hasHalfLeft(messages: messages, bytes: bytes) else {
+            return false
+        }
         // A sink bounds its own queue, and reads further ahead to get past refused messages.
         if version.feedsSinksAhead,
             QueueRole(sessions[index].pointee.bytes.clientID).hasInternalReader
         {
             return true
         }
-        return queue.messages < StreamLimits.fedMessages && queue.bytes < StreamLimits.fedBytes
+        return messages < StreamLimits.fedMessages && bytes < StreamLimits.fedBytes
     }
 
-    private func setReplay(
+    func setReplay(
         _ replay: StoredReplay?, of index: Int32, _ filter: [UInt8], _ output: MachineOutput
     ) {
         extras(index).replays.removeAll { $0.subscription.filter == filter }

@@ -75,6 +75,7 @@ extension InboxMachine {
             clientID: position.clientID, state: state(of: index), isCounted: position.isCounted)
         part.unsentFrom = sentThrough(index) + 1
         part.unsentQoS2From = part.unsentFrom
+        part.setAside = unsentSetAside(index)
         // The leader may push what is in memory before the command applies, and a QoS 2 exchange
         // that has begun must end.
         if sessions[index].pointee.connection >= 0 {

@@ -24,6 +24,8 @@ struct WithdrawalSearch {
         /// Entries before these sequences may have been sent: with any QoS, and with QoS 2.
         var unsentFrom: UInt64 = 0
         var unsentQoS2From: UInt64 = 0
+        /// The exceptions: these were set aside instead of being sent.
+        var setAside: Set<UInt64> = []
     }
 
     let query: WithdrawalQuery
@@ -79,7 +81,7 @@ struct WithdrawalSearch {
             var queue = part.queue
             for entry in part.candidates.compactMap({ selected($0, values) }) {
                 let firstUnsent = entry.flags & 3 == 2 ? part.unsentQoS2From : part.unsentFrom
-                if entry.sequence < firstUnsent {
+                if entry.sequence < firstUnsent, !part.setAside.contains(entry.sequence) {
                     page.inFlight += 1
                 } else {
                     queue.entries.append(entry)
