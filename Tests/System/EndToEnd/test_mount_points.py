@@ -4,6 +4,7 @@ import unittest
 
 import harness
 from harness import wait_until
+from mqtt_client import Message
 
 NOT_AUTHORIZED = 0x87
 MOUNTS = "legacy/%u/ user=old-*,by-id/%c/ user=named"
@@ -68,24 +69,71 @@ class MountPointTests(harness.ClusterTest):
         for client_id in ("a/b", "+", "a#"):
             self.assertEqual(self.node.login(client_id, user="named"), NOT_AUTHORIZED, client_id)
 
-    def test_a_persistent_session_keeps_its_prefix_until_a_clean_start(self):
-        backend, device = self.clients("kept", "backend", "old-1", clean=False)
-        device.subscribe("cmd")
-        device.disconnect()
-        self.assertEqual(self.node.ctl("tenants", "set", "kept", "MountPoints=new/%u/ user=old-*").returncode, 0)
-        session = "/sessions/old-1?tenant=kept"
-        self.assertEqual(self.node.api("GET", session).json["mountPoint"], "legacy/old-1/")
-        for topic_filter, is_accepted in [("legacy/old-2/cmd", False), ("#", False), ("legacy/old-1/more", True)]:
-            response = self.node.api("POST", "/sessions/old-1/subscriptions?tenant=kept", {"filter": topic_filter})
-            self.assertEqual(response.status < 300, is_accepted, response.text)
-        backend.publish("legacy/old-1/cmd", "queued")
-        device = self.connect(self.nodes[2], "old-1", user="kept/old-1", clean=False)
-        self.assertEqual(device.receive()[:2], ("cmd", b"queued"))
+    def resume(self, tenant, prefix):
+        """Resumes the session of old-1 once `prefix` is its mount point. An empty one stands for none."""
+        setting = f"{prefix} user=old-*" if prefix else "unused/ user=nobody"
+        self.assertEqual(self.node.ctl("tenants", "set", tenant, f"MountPoints={setting}").returncode, 0)
 
-        def starts_clean():
-            self.connect(self.node, "old-1", user="kept/old-1")
-            return self.node.api("GET", session).json.get("mountPoint") == "new/old-1/"
-        wait_until(starts_clean)
+        def has_setting():
+            with self.nodes[2].connect("probe", user=f"{tenant}/old-probe"):
+                return self.node.api("GET", f"/sessions/probe?tenant={tenant}").json.get("mountPoint", "") == prefix
+        wait_until(has_setting)
+        return self.connect(self.nodes[2], "old-1", user=f"{tenant}/old-1", clean=False)
+
+    def test_a_session_that_is_older_than_its_mount_point_is_confined(self):
+        backend, = self.clients("older", "backend")
+        with self.resume("older", "") as device:
+            device.subscribe("#")
+        device = self.resume("older", "new/")
+        self.assertTrue(device.session_present)
+        backend.publish("neighbour/cmd", "secret")
+        backend.publish("new/cmd", "own")
+        self.assertEqual(device.receive()[:2], ("cmd", b"own"))
+        backend.subscribe("+/status")
+        device.publish("status", "up")
+        self.assertEqual(backend.receive().topic, "new/status")
+
+    def test_queued_messages_wait_until_their_prefix_returns_or_they_are_purged(self):
+        backend, = self.clients("waiting", "backend")
+        with self.resume("waiting", "one/") as device:
+            device.subscribe("#")
+        for topic in ("one/firmware", "one/cmd"):
+            backend.publish(topic, "queued")
+        with self.resume("waiting", "two/") as device:
+            backend.publish("two/cmd", "newer")
+            self.assertEqual(device.receive()[:2], ("cmd", b"newer"))
+        session = "/sessions/old-1?tenant=waiting"
+        wait_until(lambda: not self.node.api("GET", session).json["online"])
+        purge = self.node.api("POST", "/expire/queued", {"tenant": "waiting", "filter": "one/firmware"})
+        self.assertEqual(purge.json["count"], 1, purge.text)
+        device = self.resume("waiting", "one/")
+        self.assertEqual(device.receive()[:2], ("cmd", b"queued"))
+        self.assertEqual(device.pending(), [])
+
+    def test_a_subscription_of_the_api_stays_inside_and_moves(self):
+        backend, = self.clients("api", "backend")
+        self.resume("api", "one/").disconnect()
+        for topic_filter, is_accepted in [("two/cmd", False), ("#", False), ("one/cmd", True)]:
+            response = self.node.api("POST", "/sessions/old-1/subscriptions?tenant=api", {"filter": topic_filter})
+            self.assertEqual(response.status < 300, is_accepted, response.text)
+        device = self.resume("api", "two/")
+        self.assertEqual(self.node.api("GET", "/sessions/old-1?tenant=api").json["mountPoint"], "two/")
+        backend.publish("two/cmd", "moved")
+        self.assertEqual(device.receive()[:2], ("cmd", b"moved"))
+
+    def test_a_replay_moves_and_is_not_held_up_by_messages_of_the_old_prefix(self):
+        stream = "/streams/history?tenant=replay"
+        self.node.api("PUT", stream, {"topics": ["one/#", "two/#"], "keep": {"bytes": "4MiB"}})
+        wait_until(lambda: self.node.api("GET", stream).json.get("state") == "ready")
+        backend, = self.clients("replay", "backend")
+        device = self.resume("replay", "one/")
+        self.assertEqual(device.subscribe("$stream/history/cmd"), 1)
+        backend.publish_all([Message("one/cmd", "old", 1, False, {})] * 900)
+        wait_until(lambda: next(device.unacknowledged(), None))
+        device.close()
+        device = self.resume("replay", "two/")
+        backend.publish("two/cmd", "new")
+        self.assertEqual(device.receive()[:2], ("cmd", b"new"))
 
     def test_an_invalid_entry_changes_nothing(self):
         for entry in ("legacy/%u", "a/+/", "$SYS/", "a/ client=x", ",".join(["a/"] * 21)):

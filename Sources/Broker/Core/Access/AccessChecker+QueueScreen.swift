@@ -40,8 +40,12 @@ extension AccessChecker {
 
     /// See `AttachCommand.login`.
     func sessionLogin(_ session: SessionHandle) -> [UInt8] {
+        sessionLogin(session, mountPoint: services.sessions.mounts[session]?.prefix)
+    }
+
+    func sessionLogin(_ session: SessionHandle, mountPoint: [UInt8]?) -> [UInt8] {
         StoredLogin.encode(
             SessionLogin.encode(identity(session), ruleFile: queueScreen.ruleFile ?? 0),
-            mountPoint: services.sessions.mounts[session]?.prefix)
+            mountPoint: mountPoint)
     }
 }

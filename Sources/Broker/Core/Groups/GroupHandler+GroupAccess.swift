@@ -82,10 +82,7 @@ extension GroupHandler {
         _ message: inout Message, _ entry: PushedEntry, to membership: GroupMembership,
         _ session: SessionHandle
     ) -> Bool {
-        // Only QoS 1 may go to another member if this one may have received it [MQTT-4.8.2-5].
-        guard !entry.flags.isRedelivery || entry.flags.level == .atLeastOnce,
-            !router.hasTooManyReturns
-        else { return false }
+        guard mayReturn(entry) else { return false }
         restrict(membership, session)
         if entry.sequence == 0 {
             grantGroupCredit(membership, session)

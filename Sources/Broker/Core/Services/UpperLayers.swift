@@ -16,6 +16,10 @@ protocol UpperLayers: AnyObject {
     ) -> Bool
     func flushAcknowledgements(of membership: GroupMembership)
     func leaveWhenSettled(_ membership: GroupMembership)
+    func returnEntry(
+        _ message: inout Message, _ entry: PushedEntry, toFormerGroup id: [UInt8],
+        _ session: SessionHandle
+    ) -> Bool
     func transferred(_ lease: GroupLease, _ outcome: InsertOutcome?, _ task: InsertTask)
 
     // Of `RetainedReplayer`.

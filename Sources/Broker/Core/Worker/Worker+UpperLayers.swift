@@ -20,6 +20,11 @@ extension Worker: UpperLayers {
         groupHandler.leaveWhenSettled(membership)
     }
 
+    func returnEntry(
+        _ message: inout Message, _ entry: PushedEntry, toFormerGroup id: [UInt8],
+        _ session: SessionHandle
+    ) -> Bool { groupHandler.returnEntry(&message, entry, toFormerGroup: id, session) }
+
     func transferred(_ lease: GroupLease, _ outcome: InsertOutcome?, _ task: InsertTask) {
         groupHandler.transferred(lease, outcome, task)
     }

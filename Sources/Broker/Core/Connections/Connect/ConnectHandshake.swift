@@ -22,6 +22,8 @@ struct ConnectHandshake {
     private var claimRetries: UInt8 = 0
     /// Whether a claim has found that the client id has an owner.
     var isTakeover = false
+    /// See `StoredState.hasOtherMountPoint`.
+    var hasOtherMountPoint = false
     var connack: ConnackAdditions?
     var pending: PendingConnack?
     /// An eviction that arrived before the claim or attach completed.

@@ -13,7 +13,7 @@ import Policy
 /// range, in at most one command per session and turn (`Deliverer+StoredAcknowledge`).
 /// `ConnectionHandler+Close` detaches the session when the connection closes.
 extension ConnectionHandler {
-    func attach(_ session: SessionHandle, sentThrough: UInt64) {
+    func attach(_ session: SessionHandle, after claim: ClaimResponse) {
         guard let cold = session.pointee.cold else { return }
         session.pointee.transition(.attachProposed)
         let name = services.sessionName(session)
@@ -24,7 +24,7 @@ extension ConnectionHandler {
             cleanStart: session.pointee.flags.contains(.cleanStart),
             expirySeconds: cold.handshake.expirySeconds,
             limits: services.tenants.queuePolicy(session.pointee.tenant).storedLimits,
-            sentThrough: sentThrough,
+            sentThrough: claim.sentThrough,
             will: services.sessions.wills.stored(
                 of: session, tenant: name.tenant, at: services.messageTime))
         command.isTracked = services.isWanted(.disconnected, session.pointee.tenant)
@@ -34,8 +34,11 @@ extension ConnectionHandler {
                 on: services.address.node)
             command.will = will
         }
+        // A session that is resumed without an expiry interval needs its prefix too.
+        if command.expirySeconds > 0 || claim.hasStoredSession && !command.cleanStart {
+            command.login = login(after: claim, session)
+        }
         if command.expirySeconds > 0 {
-            command.login = accessChecker.sessionLogin(session)
             command.isNewRefused = !cold.reservation.reserve(
                 for: session.pointee.tenant, in: services.tenants, now: services.now)
         }
@@ -60,6 +63,7 @@ extension ConnectionHandler {
         if result.isStored {
             cold.queueState = StoredState(
                 result, limits: cold.handshake.queueLimits, senders: cold.handshake.senders)
+            if cold.handshake.hasOtherMountPoint { cold.queueState?.hasOtherMountPoint = true }
         }
         if result.isStored, !session.pointee.windows.isStored {
             // The client set no expiry interval, but a persistent session exists. It is resumed
@@ -75,7 +79,11 @@ extension ConnectionHandler {
             accessChecker.checkAllDeliveries(session)
             subscriptionHandler.reviewSubscriptions(of: result, session)
         }
-        if result.isLeavingGroups { return awaitHandOver(result, session) }
+        if let move = result.move {
+            services.sessions.mounts.setFormerGroups(move.formerGroups, of: session)
+            if move.awaitsRoutes { return awaitInbox(result, session) }
+        }
+        if result.isLeavingGroups { return awaitInbox(result, session) }
         sessionOpened(result, session)
     }
 
@@ -92,26 +100,26 @@ extension ConnectionHandler {
         if result.hasReplays { subscriptionHandler.streamReaders().restore(session) }
     }
 
-    /// Continues a CONNECT once its client's earlier session has left its groups. The connect
-    /// timeout ends the wait.
-    func awaitHandOver(_ attachment: AttachResult, _ session: SessionHandle) {
+    /// Continues a CONNECT once its client's earlier session has left its groups, and the routes of
+    /// a moved session have changed. The connect timeout ends the wait.
+    private func awaitInbox(_ attachment: AttachResult, _ session: SessionHandle) {
         guard session.pointee.phase == .attaching else { return }
         let name = services.sessionName(session)
         let ref = session.ref
         let retry = { [self] in
             services.retryLater { [self] in
-                services.withSession(ref) { awaitHandOver(attachment, $0) }
+                services.withSession(ref) { awaitInbox(attachment, $0) }
             }
         }
         let isSent = services.query(.show(name), about: name) { [self] response in
             guard let session = services.find(ref), session.pointee.phase == .attaching else {
                 return
             }
-            let hasLeft = response.map {
+            let isReady = response.map {
                 InboxResult.status(of: $0) == .noSession
-                    || SessionSummary.decode($0)?.isLeavingGroups == false
+                    || SessionSummary.decode($0).map { !$0.isLeavingGroups && !$0.isMoving } == true
             }
-            hasLeft == true ? sessionOpened(attachment, session) : retry()
+            isReady == true ? sessionOpened(attachment, session) : retry()
         }
         if !isSent { retry() }
     }

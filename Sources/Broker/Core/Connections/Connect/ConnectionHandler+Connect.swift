@@ -11,7 +11,7 @@ import Policy
 ///   handleConnect -> checkNodeAdmission -> authenticate (asynchronous)
 ///      -> checkTenantRules -> checkConnectionQuotas -> the tenant's window
 ///      -> claim (inbox leader) -> attach, if anything is stored or will be
-///      -> automatic subscriptions -> finishConnect
+///      -> the routes of a moved session -> automatic subscriptions -> finishConnect
 /// ```
 /// A step that rejects the client does so before the next step begins, so a rejection has no side
 /// effects.
@@ -221,7 +221,7 @@ extension ConnectionHandler {
 
     /// Keeps a will, unless its topic is reserved or delayed, or the rules deny it. The client is
     /// accepted either way.
-    func keepWill(_ will: WillMessage, _ session: SessionHandle) {
+    private func keepWill(_ will: WillMessage, _ session: SessionHandle) {
         if will.topic.count > UInt16.max
             || ReservedTopics.forbids(will.topic, clientID: session.pointee.names.clientID)
             || will.topic.withUnsafeBytes({ router.isDelayed($0, session) })
@@ -313,14 +313,11 @@ extension ConnectionHandler {
         session.pointee.ownerEpoch = response.ownerEpoch
         session.pointee.flags.insert(.owned)
         guard services.admitUnderMemoryPressure(response.hasRecord, session) else { return }
-        if let prefix = response.mountPoint, !session.pointee.flags.contains(.cleanStart) {
-            keepMountPoint(prefix, session)
-        }
         if session.pointee.windows.isStored || response.hasRecord
             || session.pointee.flags.contains(.hasWill)
             || services.isWanted(.disconnected, session.pointee.tenant)
         {
-            attach(session, sentThrough: response.sentThrough)
+            attach(session, after: response)
         } else {
             sessionOpened(nil, session)
         }

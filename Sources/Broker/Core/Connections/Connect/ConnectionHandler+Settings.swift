@@ -94,7 +94,9 @@ extension ConnectionHandler {
         let name = services.sessionName(session)
         var command = LimitsCommand(
             session: name, ownerEpoch: session.pointee.ownerEpoch, limits: limits)
-        if services.sweep.renewsLogins { command.login = accessChecker.sessionLogin(session) }
+        if services.sweep.renewsLogins, !stored.hasOtherMountPoint {
+            command.login = accessChecker.sessionLogin(session)
+        }
         let isAccepted = services.propose(.limits(command), about: name) { _ in }
         if isAccepted { stored.limits = limits }
         return isAccepted

@@ -40,7 +40,9 @@ extension Deliverer {
     /// Builds the current credit message; nil if the session is not persistent or has to wait. If
     /// the leader that receives it does not know the session, the connection is closed.
     func credit(_ session: SessionHandle, restarts: Bool) -> CreditMessage? {
-        guard session.pointee.windows.isStored, session.pointee.phase != .subscribing,
+        // The first packet must be CONNACK [MQTT-3.2.0-1].
+        guard session.pointee.windows.isStored, session.pointee.phase != .attaching,
+            session.pointee.phase != .subscribing,
             let stored = session.pointee.stored
         else {
             return nil
@@ -279,7 +281,7 @@ extension Deliverer {
         }
     }
 
-    /// Removes an entry from the queue unsent. `group` is its `OrderedGroupMark`, if it has one.
+    /// Finishes an entry without sending it. `group` is its `OrderedGroupMark`, if it has one.
     @inline(never)
     private func finishRefused(
         _ message: inout Message, for refusal: DeliveryVerdict.Refusal, _ entry: PushedEntry,
@@ -290,6 +292,11 @@ extension Deliverer {
             isReturned = services.callUp {
                 $0.returnDenied(&message, entry, to: membership, session)
             }
+        }
+        if !isReturned, case .outsideMountPoint = refusal,
+            keepOutside(&message, entry, group: group, session)
+        {
+            return
         }
         if !isReturned { drop(&message, for: refusal, session) }
         finishStored(entry.sequence, size: entry.record.count, session)

@@ -30,6 +30,9 @@ final class StoredState {
     var expectsResubscribe: Bool
     /// Nothing is delivered until `SubscriptionReviewer` has a verdict on each subscription.
     var awaitsReview = false
+    /// The session could not move to this connection's mount point, and its stored login has the
+    /// prefix of its filters. Set only before `ClusterVersion.movesMountPoints`.
+    var hasOtherMountPoint = false
     /// The queue limits that the inbox currently has for this session.
     var limits: QueueLimits
 

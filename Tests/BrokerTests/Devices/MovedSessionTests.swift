@@ -1,0 +1,186 @@
+import Base
+import Broker
+import MQTT
+import Policy
+import Simulation
+import Testing
+
+@Suite("A persistent session whose connection has another mount point")
+struct MovedSessionTests {
+    private struct Fleet {
+        let stage: RigStage
+        let backend: RigClient
+        let device: RigClient
+
+        init(_ prefix: String, nodes: Int = 1, version: ClusterVersion? = nil) throws {
+            let versions = version.map { VersionRange(oldest: $0, newest: $0) } ?? .supported
+            stage = try RigStage(workers: nodes == 1 ? 3 : 1) {
+                $0.nodes = nodes
+                $0.hasDisk = true
+                $0.versions = Array(repeating: versions, count: nodes)
+            }
+            backend = stage.client("backend", to: 1, user: "backend")
+            device = RigClient(stage.rig, "device")
+            try reconnect(prefix)
+        }
+
+        /// Gives the device this prefix, or none if it is empty, and resumes its session.
+        func reconnect(
+            _ prefix: String, expiry: UInt32 = 3_600, settings: [String: String] = [:],
+            change: (inout ConnectPacket) -> Void = { _ in }
+        ) throws {
+            leave()
+            var overrides = TenantOverrides()
+            if !prefix.isEmpty { try overrides.set("MountPoints", to: "\(prefix) user=device") }
+            for (name, value) in settings { try overrides.set(name, to: value) }
+            try stage.rig.options.tenants.update { [overrides] table throws(SettingError) in
+                try table.store(overrides, for: .standard)
+            }
+            pause()
+            stage.connect(device, user: "device", expiry: expiry, cleanStart: false, change)
+            stage.settle([device]) { device.isConnected }
+        }
+
+        func leave() {
+            if device.isConnected { device.leave() }
+            pause()
+        }
+
+        func pause(_ others: [RigClient] = []) {
+            stage.pass([backend, device] + others, for: .milliseconds(500))
+        }
+
+        /// The payload is the topic, so that it shows which message the device has got.
+        func publish(_ topics: String..., qos: QoS = .atLeastOnce) {
+            for topic in topics { backend.publish(topic, topic, qos: qos) }
+            stage.settle([backend]) { backend.sending.isEmpty }
+        }
+
+        /// What the device has received on its current connection, as `TOPIC=PAYLOAD`.
+        func received() -> [String] {
+            pause()
+            #expect(device.complaints.isEmpty)
+            return device.received.filter { $0.connection == device.connectionCount }
+                .map { "\($0.topic)=\($0.payload)" }
+        }
+    }
+
+    @Test(
+        "its subscriptions work under the new prefix as soon as CONNACK has arrived",
+        arguments: [("", "b/"), ("a/", "b/"), ("a/", "")], [1, 3])
+    func subscriptionsMove(prefixes: (old: String, new: String), nodes: Int) throws {
+        let (old, new) = prefixes
+        let fleet = try Fleet(old, nodes: nodes)
+        _ = fleet.stage.subscribe(fleet.device, "cmd", "$share/g/job")
+        try fleet.reconnect(new)
+        #expect(fleet.device.connack?.sessionPresent == true)
+        fleet.publish(new + "cmd", new + "job", old + "cmd", old + "job")
+        #expect(fleet.received().sorted() == ["cmd=\(new)cmd", "job=\(new)job"])
+    }
+
+    @Test("it moves although the connection asks for no expiry interval")
+    func withoutExpiry() throws {
+        let fleet = try Fleet("")
+        _ = fleet.stage.subscribe(fleet.device, "#")
+        try fleet.reconnect("b/", expiry: 0)
+        fleet.publish("secret", "b/cmd")
+        #expect(fleet.received() == ["cmd=b/cmd"])
+    }
+
+    @Test(
+        "its queued messages wait for its return, and keep no newer one out of a full queue",
+        arguments: [QoS.atLeastOnce, .exactlyOnce], [false, true])
+    func queuedMessagesWait(qos: QoS, areInFlight: Bool) throws {
+        let settings = ["SessionInboxSize": "4"]
+        let fleet = try Fleet("a/")
+        try fleet.reconnect("a/", settings: settings)
+        _ = fleet.stage.subscribe(fleet.device, "#")
+        fleet.device.acknowledges = false
+        if !areInFlight { fleet.leave() }
+        fleet.publish("a/1", "a/2", "a/3", qos: qos)
+        fleet.leave()
+        fleet.device.acknowledges = true
+        for _ in 0..<2 {
+            try fleet.reconnect("b/", settings: settings)
+            fleet.pause()
+            fleet.leave()
+            fleet.publish("b/1", "b/2", "b/3", "b/4", qos: qos)
+            try fleet.reconnect("b/", settings: settings)
+            #expect(fleet.received() == (1...4).map { "\($0)=b/\($0)" })
+        }
+        fleet.leave()
+        fleet.device.forgetSession()
+        try fleet.reconnect("a/", settings: settings)
+        #expect(fleet.received() == (1...3).map { "\($0)=a/\($0)" })
+        #expect(fleet.stage.drops(.noSubPermission) == 0)
+    }
+
+    @Test("the messages of an ordered group go back to that group")
+    func orderedGroup() throws {
+        let fleet = try Fleet("a/")
+        _ = fleet.stage.subscribe(fleet.device, "$oshare/g/#")
+        fleet.leave()
+        fleet.publish("a/1", "a/2", "a/3")
+        let other = fleet.stage.client("other", to: 2, user: "other")
+        _ = fleet.stage.subscribe(other, "$oshare/g/a/#")
+        try fleet.reconnect("b/")
+        fleet.stage.settle([other, fleet.device]) { other.received.count == 3 }
+        #expect(other.received.map(\.topic) == ["a/1", "a/2", "a/3"])
+        try fleet.reconnect("a/")
+        #expect(fleet.received().isEmpty)
+    }
+
+    @Test("its will and its automatic subscriptions have the new prefix")
+    func willAndAutomaticSubscriptions() throws {
+        let settings = ["AutoSubscribe": "config qos=1"]
+        let fleet = try Fleet("a/")
+        try fleet.reconnect("a/", settings: settings)
+        _ = fleet.stage.subscribe(fleet.backend, "+/status")
+        try fleet.reconnect("b/", settings: settings) {
+            $0.will = WillMessage(
+                topic: Array("status".utf8), payload: [], qos: .atLeastOnce, retain: false)
+        }
+        fleet.publish("a/config", "b/config")
+        #expect(fleet.received() == ["config=b/config"])
+        fleet.device.cut()
+        fleet.stage.settle([fleet.backend]) { !fleet.backend.received.isEmpty }
+        #expect(fleet.backend.received.map(\.topic) == ["b/status"])
+    }
+
+    @Test("a QoS 2 message that the client repeats under the new prefix is published once")
+    func repeatedPublish() throws {
+        let fleet = try Fleet("a/")
+        _ = fleet.stage.subscribe(fleet.backend, "+/reading")
+        fleet.device.publish("reading", "7", qos: .exactlyOnce)
+        // The device does not read its PUBREC.
+        fleet.stage.settle([fleet.backend]) { !fleet.backend.received.isEmpty }
+        fleet.device.cut()
+        try fleet.reconnect("b/")
+        fleet.device.resumeSending()
+        fleet.stage.settle([fleet.device]) { fleet.device.sending.isEmpty }
+        fleet.pause()
+        #expect(fleet.backend.received.map(\.topic) == ["a/reading"])
+    }
+
+    @Test("before version 10, the connection is confined and the filters wait for the upgrade")
+    func version9() throws {
+        let fleet = try Fleet("a/", version: .purges)
+        _ = fleet.stage.subscribe(fleet.device, "cmd")
+        try fleet.reconnect("b/")
+        _ = fleet.stage.subscribe(fleet.device, "status")
+        fleet.publish("a/cmd", "b/cmd", "b/status")
+        #expect(fleet.received() == ["status=b/status"])
+        fleet.leave()
+        let rig = fleet.stage.rig
+        rig.kill(0, losesPower: false)
+        rig.install(VersionRange(oldest: .confinement, newest: .confinement), on: 0)
+        rig.revive(0)
+        let host = { rig.rigWorkers[0].worker.host }
+        #expect(
+            rig.run(40_000) { host().isReady && host().nodeRegistry.activeVersion == .confinement })
+        fleet.stage.connect(fleet.backend, user: "backend")
+        try fleet.reconnect("b/")
+        fleet.publish("a/cmd", "b/cmd", "b/status")
+        #expect(fleet.received() == ["cmd=b/cmd", "status=b/status"])
+    }
+}
