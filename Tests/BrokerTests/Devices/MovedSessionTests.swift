@@ -1,5 +1,6 @@
 import Base
 import Broker
+import KV
 import MQTT
 import Policy
 import Simulation
@@ -68,7 +69,7 @@ struct MovedSessionTests {
     @Test(
         "its subscriptions work under the new prefix as soon as CONNACK has arrived",
         arguments: [("", "b/"), ("a/", "b/"), ("a/", "")], [1, 3])
-    func subscriptionsMove(prefixes: (old: String, new: String), nodes: Int) throws {
+    func subscriptionsMove(prefixes: (String, String), nodes: Int) throws {
         let (old, new) = prefixes
         let fleet = try Fleet(old, nodes: nodes)
         _ = fleet.stage.subscribe(fleet.device, "cmd", "$share/g/job")

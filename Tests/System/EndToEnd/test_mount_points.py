@@ -76,7 +76,8 @@ class MountPointTests(harness.ClusterTest):
 
         def has_setting():
             with self.nodes[2].connect("probe", user=f"{tenant}/old-probe"):
-                return self.node.api("GET", f"/sessions/probe?tenant={tenant}").json.get("mountPoint", "") == prefix
+                session = self.node.api("GET", f"/sessions/probe?tenant={tenant}")
+                return session.status == 200 and (session.json.get("mountPoint") or "") == prefix
         wait_until(has_setting)
         return self.connect(self.nodes[2], "old-1", user=f"{tenant}/old-1", clean=False)
 
