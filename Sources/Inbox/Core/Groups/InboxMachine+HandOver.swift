@@ -58,7 +58,7 @@ extension InboxMachine {
         _ = removeQueue(index, keepsRows: true, output)
         discardRows(oldest..<end, of: index)
         // Only a detach tells what the connection has sent.
-        let sentThrough = session.pointee.connection >= 0 ? end - 1 : session.pointee.sentThrough
+        let sentThrough = session.pointee.isConnected ? end - 1 : session.pointee.sentThrough
         var handOver = HandOver(
             sequences: (earlier?.sequences.lowerBound ?? oldest)..<end, sentThrough: sentThrough,
             groups: groups)

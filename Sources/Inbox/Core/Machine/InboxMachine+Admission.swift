@@ -150,7 +150,7 @@ extension InboxMachine {
 
     /// For a queue that is unpacked.
     private func mayHideExpired(_ index: Int32) -> Bool {
-        guard sessions[index].pointee.connection < 0, let queue = sessions[index].pointee.queue
+        guard !sessions[index].pointee.isConnected, let queue = sessions[index].pointee.queue
         else { return false }
         return queue.paged?.sweep.mayHideExpired(
             amongMessages: queue.messages, now: time.milliseconds) == true
@@ -291,7 +291,7 @@ extension InboxMachine {
                 session: name(index), ownerEpoch: epoch, connectionToken: token, reason: reason)
             output.sendBuffer.send(.ownerEvict, to: address) { message.encode(into: &$0) }
         }
-        if session.pointee.connection >= 0 {
+        if session.pointee.isConnected {
             let connection = connections[pointer: session.pointee.connection].pointee
             evict(connection.address, connection.token, OwnerEpoch(session.pointee.ownerEpoch))
         }

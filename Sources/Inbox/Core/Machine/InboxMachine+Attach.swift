@@ -184,7 +184,7 @@ extension InboxMachine {
         }
         let session = sessions[index]
         guard command.ownerEpoch.rawValue == session.pointee.ownerEpoch,
-            session.pointee.connection >= 0
+            session.pointee.isConnected
         else { return output.result.append(status: .staleOwner) }
         if session.pointee.kind == .stored, let seconds = command.expirySeconds {
             session.pointee.expirySeconds = seconds
@@ -291,7 +291,7 @@ extension InboxMachine {
         evictOwner(of: name(index), .terminated, output)
         if sessions[index].pointee.bytes.will != nil {
             if publishesWill {
-                if leaderTerm != nil, sessions[index].pointee.connection >= 0 {
+                if leaderTerm != nil, sessions[index].pointee.isConnected {
                     extras(index).awaitsDetach = true
                     extras(index).emittedAt = time.milliseconds
                 }

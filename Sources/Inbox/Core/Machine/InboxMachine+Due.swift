@@ -13,7 +13,7 @@ extension InboxMachine {
     func due(_ index: Int32) -> UInt64 {
         let session = sessions[index]
         var due = session.pointee.expiryDeadline ?? .max
-        if session.pointee.connection < 0 {
+        if !session.pointee.isConnected {
             let next = min(session.pointee.queue?.nextExpiry ?? .max, scanTime(index).deadline)
             if next != .max { due = min(due, next / 1000 * 1000 + (next % 1000 == 0 ? 0 : 1000)) }
         }
@@ -92,7 +92,7 @@ extension InboxMachine {
     }
 
     func removeExpiredEntries(_ index: Int32, _ output: MachineOutput) {
-        guard sessions[index].pointee.connection < 0,
+        guard !sessions[index].pointee.isConnected,
             let queue = sessions[index].pointee.queue, queue.nextExpiry <= time.milliseconds
         else { return }
         var expired: [UInt64] = []

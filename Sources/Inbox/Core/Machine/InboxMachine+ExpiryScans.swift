@@ -31,7 +31,7 @@ extension InboxMachine {
     }
 
     func markScanIfDue(_ index: Int32, _ output: MachineOutput) {
-        guard sessions[index].pointee.connection < 0, scanTime(index).deadline <= time.milliseconds
+        guard !sessions[index].pointee.isConnected, scanTime(index).deadline <= time.milliseconds
         else { return }
         queue(index).paged?.park(until: .due)
         putCounters(index, output)
@@ -46,14 +46,14 @@ extension InboxMachine {
 
     /// A sweep rests while the client is connected, because messages then do not expire here.
     func isSweeping(_ index: Int32) -> Bool {
-        sessions[index].pointee.connection < 0
+        !sessions[index].pointee.isConnected
             && sessions[index].pointee.queue?.paged?.sweep.isRunning == true
     }
 
     /// Starts a sweep if it can find something. Besides a queue that needs room, one that has
     /// doubled is swept, so that expired messages cannot pile up below a high limit.
     func sweep(_ index: Int32, _ queue: SessionQueue, needsRoom: Bool, _ output: MachineOutput) {
-        guard sessions[index].pointee.connection < 0, let paged = queue.paged else { return }
+        guard !sessions[index].pointee.isConnected, let paged = queue.paged else { return }
         if needsRoom || hasDoubled(index, queue), !paged.sweep.isRunning,
             paged.sweep.time <= time.milliseconds
         {
@@ -89,7 +89,7 @@ extension InboxMachine {
 
     private func needsScan(_ index: Int32) -> Bool {
         if isSweeping(index) { return sessions[index].pointee.queue?.paged?.loading == .idle }
-        guard sessions[index].pointee.connection < 0, scanTime(index) == .due else { return false }
+        guard !sessions[index].pointee.isConnected, scanTime(index) == .due else { return false }
         guard let queue = sessions[index].pointee.queue else { return true }
         return queue.paged?.loading == .idle
             && queue.residentCount < InboxLimits.residentEntriesOffline

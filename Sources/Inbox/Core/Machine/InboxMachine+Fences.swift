@@ -119,7 +119,7 @@ extension InboxMachine {
             if exists { dispatchGroup(index, output) }
             return !lost.isEmpty
         }
-        guard session.pointee.connection >= 0 else {
+        guard session.pointee.isConnected else {
             if fence.isInService { return hadIntents }
             let isRenewed = renewExpiryInterval(index, output)
             return renewPostponedWill(index, output) || isRenewed || hadIntents

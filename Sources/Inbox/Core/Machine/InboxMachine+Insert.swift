@@ -352,7 +352,7 @@ extension InboxMachine {
     ) {
         let session = sessions[index]
         if let source = insertion.head.source,
-            session.pointee.connection >= 0 || session.pointee.kind == .group
+            session.pointee.isConnected || session.pointee.kind == .group
         {
             mark(index, source, output)
         }

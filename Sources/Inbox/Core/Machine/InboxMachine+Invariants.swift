@@ -17,7 +17,7 @@ extension InboxMachine {
     }
 
     private func checkRecords(_ records: [Int32], _ findings: inout Findings) {
-        let attached = records.count { sessions[$0].pointee.connection >= 0 }
+        let attached = records.count { sessions[$0].pointee.isConnected }
         let subscriptions = records.reduce(0) { $0 + Int(sessions[$1].pointee.subscriptionCount) }
         let groups = records.filter { sessions[$0].pointee.kind == .group }
         findings.expectCount(sessions.count, is: records.count, "records")

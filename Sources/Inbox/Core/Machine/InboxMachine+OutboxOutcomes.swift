@@ -50,7 +50,7 @@ extension InboxMachine {
             putInbound(index, extras.inbound[at], output)
             outcome.state = .refused
         }
-        guard leaderTerm != nil, session.pointee.connection >= 0,
+        guard leaderTerm != nil, session.pointee.isConnected,
             session.pointee.limits.policy == .backpressure
         else { return }
         let connection = connections[pointer: session.pointee.connection].pointee

@@ -43,7 +43,7 @@ extension InboxMachine {
     /// needs. If that worker no longer has the connection, it releases the client ID immediately.
     private func adoptLoggedOwner(_ record: Int32, _ name: SessionName) -> Int32 {
         let session = sessions[record]
-        guard session.pointee.connection >= 0 else { return -1 }
+        guard session.pointee.isConnected else { return -1 }
         let connection = connections[pointer: session.pointee.connection].pointee
         if isFenced(connection) { return -1 }
         return addOwner(
@@ -122,7 +122,7 @@ extension InboxMachine {
     /// used. If this leader has no push position, every entry may have been sent.
     func sentThrough(_ record: Int32) -> UInt64 {
         let session = sessions[record]
-        guard session.pointee.connection >= 0 else { return session.pointee.sentThrough }
+        guard session.pointee.isConnected else { return session.pointee.sentThrough }
         guard let pusher = pusher(of: record) else { return session.pointee.nextSequence - 1 }
         return max(session.pointee.sentThrough, pusher.pointee.nextSequence - 1)
     }
@@ -196,7 +196,7 @@ extension InboxMachine {
     /// The connection of a record according to the replicated state, if it has one.
     func pushTarget(_ record: Int32) -> EarlyPushes.Target? {
         let session = sessions[record]
-        guard session.pointee.connection >= 0 else { return nil }
+        guard session.pointee.isConnected else { return nil }
         let connection = connections[pointer: session.pointee.connection]
         return EarlyPushes.Target(
             address: connection.pointee.address, token: connection.pointee.token,

@@ -12,7 +12,7 @@ import RangeAPI
 extension InboxMachine {
     @inline(__always)
     func mayPark(_ index: Int32) -> Bool {
-        sessions[index].pointee.connection < 0 && version.parksQueues && needsNoIndex(index)
+        !sessions[index].pointee.isConnected && version.parksQueues && needsNoIndex(index)
     }
 
     private func needsNoIndex(_ index: Int32) -> Bool {
@@ -68,7 +68,7 @@ extension InboxMachine {
 
     @inline(__always)
     func unpackQueue(_ index: Int32) {
-        if sessions[index].pointee.connection < -1 { restoreQueue(index) }
+        if case .packed = sessions[index].pointee.presence { restoreQueue(index) }
     }
 
     @inline(never)
@@ -98,7 +98,7 @@ extension InboxMachine {
         while let parts = packed.nextCandidate() {
             guard parts.session >= 0 else { continue }
             let session = sessions[parts.session]
-            guard session.pointee.connection == -1, let (queue, extras) = parts.queue?.pack()
+            guard session.pointee.presence == .offline, let (queue, extras) = parts.queue?.pack()
             else { continue }
             parts.queue?.releaseUsage()
             line(parts.session).amounts.indexBytes += extras.shared?.bodies.memoryBytes ?? 0

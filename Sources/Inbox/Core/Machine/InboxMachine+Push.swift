@@ -7,7 +7,7 @@ extension InboxMachine {
     /// Returns a session's connection if it has granted credit to this leader.
     @inline(__always)
     func pusher(of index: Int32) -> UnsafeMutablePointer<SessionConnection>? {
-        guard sessions[index].pointee.connection >= 0 else { return nil }
+        guard sessions[index].pointee.isConnected else { return nil }
         let connection = connections[pointer: sessions[index].pointee.connection]
         return connection.pointee.push == .off ? nil : connection
     }
@@ -18,7 +18,7 @@ extension InboxMachine {
             return evictOrphanedOwner(credit, output)
         }
         let session = sessions[index]
-        guard session.pointee.connection >= 0,
+        guard session.pointee.isConnected,
             session.pointee.ownerEpoch == credit.ownerEpoch.rawValue,
             connections[pointer: session.pointee.connection].pointee.grant(credit)
         else { return }

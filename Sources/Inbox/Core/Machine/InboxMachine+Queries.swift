@@ -11,9 +11,9 @@ extension InboxMachine {
         summary.mountPoint = mountPoint(of: index) ?? []
         summary.incarnation = session.pointee.incarnation
         summary.isStored = session.pointee.kind == .stored
-        summary.isAttached = session.pointee.connection >= 0
+        summary.isAttached = session.pointee.isConnected
         summary.ownerEpoch = OwnerEpoch(session.pointee.ownerEpoch)
-        if session.pointee.connection >= 0 {
+        if session.pointee.isConnected {
             summary.owner = connections[pointer: session.pointee.connection].pointee.address
         }
         summary.expirySeconds = session.pointee.expirySeconds

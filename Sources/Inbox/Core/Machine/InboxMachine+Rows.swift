@@ -66,7 +66,7 @@ extension InboxMachine {
         let dropFlag: UInt8 = session.pointee.hasDroppedRetained ? 128 : 0
         let hasConnectedMember = session.pointee.extras?.group.hasConnectedMember == true
         value.append(
-            (session.pointee.connection >= 0 ? 1 : 0) | (will?.flags ?? 0)
+            (session.pointee.isConnected ? 1 : 0) | (will?.flags ?? 0)
                 | (hasConnectedMember ? 64 : 0) | loginFlag | stopFlag | dropFlag)
         value.append(bigEndian: session.pointee.incarnation)
         value.append(bigEndian: session.pointee.ownerEpoch)
@@ -74,7 +74,7 @@ extension InboxMachine {
         value.append(bigEndian: session.pointee.expirySeconds)
         value.append(bigEndian: session.pointee.expiresAt)
         session.pointee.limits.encode(into: &value)
-        if session.pointee.connection >= 0 {
+        if session.pointee.isConnected {
             let connection = connections[pointer: session.pointee.connection].pointee
             value.append(address: connection.address)
             value.append(bigEndian: connection.token)
@@ -281,12 +281,12 @@ extension InboxMachine {
     func setAttached(_ index: Int32, _ connection: SessionConnection?) {
         unpackQueue(index)
         let session = sessions[index]
-        if session.pointee.connection >= 0 {
+        if session.pointee.isConnected {
             connections.remove(session.pointee.connection)
-            session.pointee.connection = -1
+            session.pointee.presence = .offline
         }
         if let connection {
-            session.pointee.connection = connections.insert(connection)
+            session.pointee.presence = .connected(connections.insert(connection))
         }
     }
 

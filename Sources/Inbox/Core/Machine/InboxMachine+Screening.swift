@@ -92,7 +92,7 @@ extension InboxMachine {
         return QueueReader(
             tenant: name, clientID: receiver.clientID, user: session.pointee.bytes.principal,
             login: StoredLogin(session.pointee.bytes.login).identity,
-            isConnected: session.pointee.connection >= 0,
+            isConnected: session.pointee.isConnected,
             hasBacklog: backlog(index).messages > 0)
     }
 

@@ -149,7 +149,7 @@ extension InboxMachine {
         let kind = sessions[index].pointee.kind
         let tenant = tenants.name(sessions[index].pointee.tenant)
         var connection: SessionConnection?
-        if sessions[index].pointee.connection >= 0 {
+        if sessions[index].pointee.isConnected {
             connection = connections[pointer: sessions[index].pointee.connection].pointee
         }
         let hasWork = (sessions[index].pointee.extras?.workPosition ?? -1) >= 0

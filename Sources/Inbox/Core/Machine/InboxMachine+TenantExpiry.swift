@@ -66,7 +66,7 @@ extension InboxMachine {
     /// the time of its disconnection is not known, only 0 seconds qualify.
     private func isIdle(_ index: Int32, seconds: UInt32) -> Bool {
         let session = sessions[index]
-        guard session.pointee.kind == .stored, session.pointee.connection < 0,
+        guard session.pointee.kind == .stored, !session.pointee.isConnected,
             !session.pointee.role.isHiddenFromSessions
         else { return false }
         guard seconds > 0 else { return true }

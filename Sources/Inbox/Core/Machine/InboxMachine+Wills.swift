@@ -35,7 +35,7 @@ extension InboxMachine {
         _ output: MachineOutput
     ) -> Bool {
         guard let will = sessions[index].pointee.bytes.will else { return false }
-        if sessions[index].pointee.connection >= 0, position.version.storesWillContext {
+        if sessions[index].pointee.isConnected, position.version.storesWillContext {
             // The client is back before the sweep of its fenced node has reached it.
             let old = connections[pointer: sessions[index].pointee.connection].pointee
             if let fence = fence(of: old) {

@@ -36,14 +36,14 @@ extension InboxMachine {
     /// Whether a record meets the criteria. Adds the subscriptions that it examines to `cost`.
     private func meets(_ index: Int32, _ criteria: SessionCriteria, _ cost: inout Int) -> Bool {
         let session = sessions[index]
-        let connection = session.pointee.connection
         guard session.pointee.kind == .stored, !session.pointee.role.isHiddenFromSessions,
             session.pointee.bytes.clientID.starts(with: criteria.clientID),
             criteria.user?.elementsEqual(session.pointee.bytes.principal) != false,
-            criteria.isOnline != (connection < 0)
+            criteria.isOnline != !session.pointee.isConnected
         else { return false }
         if let node = criteria.node {
-            guard connection >= 0, connections[pointer: connection].pointee.address.node == node
+            guard case .connected(let connection) = session.pointee.presence,
+                connections[pointer: connection].pointee.address.node == node
             else { return false }
         }
         guard let selector = criteria.selector else { return true }

@@ -37,7 +37,7 @@ struct PackedQueue {
 
 /// The packed queues of one range. Owned by its machine; at most one for each offline session.
 ///
-/// A session refers to its packed queue through `Session.connection`, which it does not need while
+/// A session refers to its packed queue through `Session.presence`, which needs no connection while
 /// it is offline. Each replica packs by itself, and packing changes no replicated state.
 struct PackedQueues: ~Copyable {
     private var cells = Slab<PackedQueue>()
@@ -53,21 +53,18 @@ struct PackedQueues: ~Copyable {
     var byteCount: Int { cells.byteCount }
     var hasCandidates: Bool { !candidates.isEmpty }
 
-    /// Maps a cell to a value of `Session.connection` below -1, and back.
-    private static func flipped(_ index: Int32) -> Int32 { -2 - index }
-
     subscript(session: UnsafeMutablePointer<Session>) -> PackedQueue? {
-        let cell = Self.flipped(session.pointee.connection)
-        return cell < 0 ? nil : cells[pointer: cell].pointee
+        guard case .packed(let cell) = session.pointee.presence else { return nil }
+        return cells[pointer: cell].pointee
     }
 
     mutating func put(
         _ queue: PackedQueue, _ extras: PackedQueue.Extras,
         of session: UnsafeMutablePointer<Session>
     ) {
-        invariant(session.pointee.connection == -1, "a packed queue needs an offline session")
+        invariant(session.pointee.presence == .offline, "a packed queue needs an offline session")
         let cell = cells.insert(queue)
-        session.pointee.connection = Self.flipped(cell)
+        session.pointee.presence = .packed(cell: cell)
         if !extras.denied.isEmpty { denied.set(extras.denied, at: cell, else: DeniedEntries()) }
         if extras.shared != nil { shared.set(extras.shared, at: cell, else: nil) }
         if extras.expiring != .init() { expiring.set(extras.expiring, at: cell, else: .init()) }
@@ -77,7 +74,10 @@ struct PackedQueues: ~Copyable {
     mutating func take(of session: UnsafeMutablePointer<Session>) -> (
         PackedQueue, PackedQueue.Extras
     ) {
-        let cell = Self.flipped(exchange(&session.pointee.connection, with: -1))
+        guard case .packed(let cell) = session.pointee.presence else {
+            invariantFailed("the session has no packed queue")
+        }
+        session.pointee.presence = .offline
         var extras = PackedQueue.Extras()
         if cell < denied.count { swap(&extras.denied, &denied[Int(cell)]) }
         if cell < shared.count { swap(&extras.shared, &shared[Int(cell)]) }

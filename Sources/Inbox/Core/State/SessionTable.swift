@@ -46,9 +46,7 @@ struct Session: ~Copyable {
     fileprivate(set) var scheduledDue: UInt64 = 0
     /// The record's position in the timer queue, or -1.
     var timerPosition: Int32 = -1
-    /// The index in the table of connections while the replicated state has a connection attached,
-    /// otherwise negative. `PackedQueues` uses the values below -1.
-    var connection: Int32 = -1
+    private var compactPresence = SessionPresence.Compact(.offline)
     var nextInBucket: Int32 = -1
     var previousInBucket: Int32 = -1
     /// Holds the queue, extras and leases.
@@ -75,12 +73,24 @@ struct Session: ~Copyable {
         }
     }
 
+    var presence: SessionPresence {
+        @inline(__always) get { SessionPresence(compactPresence) }
+        @inline(__always) set { compactPresence = SessionPresence.Compact(newValue) }
+    }
+
+    @inline(__always)
+    var isConnected: Bool { compactPresence.isConnected }
+
+    /// The index in the table of connections. The record must be connected.
+    @inline(__always)
+    var connection: Int32 { compactPresence.connection }
+
     var role: QueueRole { QueueRole(bytes.clientID) }
 
     /// Whether a subscriber is connected according to the replicated state. The subscriber is the
     /// session's client or a member of the group.
     var hasConnectedSubscriber: Bool {
-        connection >= 0 || kind == .group && extras?.group.hasConnectedMember == true
+        isConnected || kind == .group && extras?.group.hasConnectedMember == true
     }
 
     /// The time of the disconnection plus `expirySeconds`, in milliseconds of range time. 0 if the

@@ -78,7 +78,7 @@ extension InboxMachine {
         part.setAside = unsentSetAside(index)
         // The leader may push what is in memory before the command applies, and a QoS 2 exchange
         // that has begun must end.
-        if sessions[index].pointee.connection >= 0 {
+        if sessions[index].pointee.isConnected {
             part.unsentQoS2From = max(part.unsentFrom, queue.paged?.first ?? .max)
         }
         search.begin(part)
