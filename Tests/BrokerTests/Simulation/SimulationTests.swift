@@ -22,6 +22,7 @@ struct SimulationTests {
             "fleet",
             "sinks", "sources", "streams", "groups", "definitions", "meters", "handovers",
             "frontNodes", "upgrade", "restore", "recovery", "outages", "machines", "comparison",
+            "changeMount", "changeRule", "ban", "purgeQueue", "deleteUser", "deleteTenant",
         ], Seed.series(2))
     func drawn(word: String, seed: Seed) throws {
         let report = try #require(ScenarioDraw.scenario(seed: seed.value, with: [word])).run()
@@ -44,6 +45,16 @@ struct SimulationTests {
             owed.merge(try #require(ScenarioDraw.scenario(seed: seed, with: [workload])).run().owed)
         }
         #expect(owed.percent(of: workload) >= percentMin, "\(owed)")
+    }
+
+    @Test("the excuses leave enough deliveries to visitors owed")
+    func owedToVisitors() throws {
+        var owed = OwedShares()
+        for seed: UInt64 in 1...24 {
+            let words = ["storedReader"]
+            owed.merge(try #require(ScenarioDraw.scenario(seed: seed, with: words)).run().owed)
+        }
+        #expect(owed.percent(of: "visitors") >= 35, "\(owed)")
     }
 
     @Test(
@@ -104,7 +115,9 @@ struct SimulationTests {
         "an invalid scenario is refused",
         arguments: [
             "nods 3", "nodes 0", "workloads sink", "crash at=1", "crash nodes=3",
-            "pause nodes=0 for=x", "workloads machines",
+            "pause nodes=0 for=x", "workloads machines", "traits order quick",
+            "workloads order\ntraits order", "workloads order\ntraits order fanOutQuota",
+            "workloads order\nban at=1 tenant=order", "ban at=1",
         ])
     func invalid(text: String) {
         #expect(throws: SimulatedScenario.SyntaxError.self) { try SimulatedScenario(parsing: text) }
@@ -119,6 +132,23 @@ struct SimulationTests {
             ["loops", "sinks", "pause"].allSatisfy { one.description.contains($0) }
         }
         #expect(smallest.description == "seed 0\nloops 2\nworkloads sinks\npause at=2 nodes=1")
+    }
+
+    @Test("shrinking removes the traits and actions that the failure does not need")
+    func shrinkingTraits() throws {
+        let scenario = try SimulatedScenario(
+            parsing: """
+                workloads order direct
+                traits order stamps cleanReader
+                traits direct aliases quick storedReader
+                ban at=1 tenant=order
+                purgeQueue at=2 tenant=direct
+                """)
+        let smallest = scenario.shrunk { $0.description.contains("purgeQueue") }
+        #expect(
+            smallest.description
+                == "seed 0\nworkloads direct\ntraits direct storedReader\npurgeQueue at=2 tenant=direct"
+        )
     }
 
     @Test("the digest tells runs apart that differ in one payload byte")

@@ -52,6 +52,12 @@ package final class Rig {
     /// The tenants that have had such a `RigClient`, which can lose messages with its connection.
     var tenantsWithCleanSubscribers: Set<TenantName> = []
     var tenantsWithWills: Set<TenantName> = []
+    /// Only the tenants that have traits are listed.
+    var traits: [TenantName: Set<Trait>] = [:]
+    /// Told of all that a `RigClient` publishes and receives.
+    var deliveryChecker: DeliveryChecker?
+    /// Whether a `TurnStamp` has its revision, which takes a lock in every turn.
+    var stampsRevisions = false
     /// The node whose loop has last begun a turn.
     private(set) var runningNode = 0
     /// Limits an idle step, so that time does not run far past the condition that a test waits for.
@@ -655,6 +661,10 @@ package final class Rig {
         runningNode = node(of: index)
         rigWorker.wakesAt = .zero
         links[index]?.machine.now = now
+        if deliveryChecker != nil, rigWorker.port.turn?.time != milliseconds {
+            let revision = stampsRevisions ? configuration(of: runningNode).snapshot.revision : 0
+            rigWorker.port.turn = TurnStamp(time: milliseconds, revision: revision)
+        }
         rigWorker.worker.beginTurn(now: now, wallTime: wallTime(of: node(of: index)))
     }
 

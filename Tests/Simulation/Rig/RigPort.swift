@@ -23,6 +23,9 @@ package final class RigPort: WorkerPort {
         /// The bytes that an open gap still lacks, and the output behind it.
         fileprivate var missing = 0
         fileprivate var behindGap: [UInt8] = []
+        /// The bytes of output so far, and the offset at which each unread turn's output begins.
+        fileprivate var writtenCount = 0
+        fileprivate var turns: ArraySlice<(offset: Int, stamp: TurnStamp)> = []
         /// What a gap's socket takes at once.
         package var socketBytes = Int.max
         /// The part of a large packet that the worker has seen, while it waits for the rest.
@@ -45,6 +48,12 @@ package final class RigPort: WorkerPort {
         init(_ key: ConnectionKey) { self.key = key }
 
         var isOpen: Bool { !isClosing && !isLost }
+
+        /// The turn in which the byte at this offset was written. Offsets must not decrease.
+        func turn(at offset: Int) -> TurnStamp {
+            while turns.dropFirst().first?.offset ?? .max <= offset { turns.removeFirst() }
+            return turns.first?.stamp ?? TurnStamp()
+        }
 
         /// Whether a poller would report an event for this connection.
         var isReadyToPoll: Bool {
@@ -78,6 +87,12 @@ package final class RigPort: WorkerPort {
     private var authoriser: (any Authoriser)?
     /// Nil unless the process runs services.
     private var gateway: AdminGateway?
+    private var callback: ModelCallback?
+    /// The callback's verdicts that are on their way.
+    private var lateVerdicts: [(token: UInt64, verdict: AccessVerdict, client: ClientIdentity)] = []
+    /// The current turn and the one before. Nil unless the rig has a `DeliveryChecker`.
+    var turn: TurnStamp? { didSet { earlierTurn = oldValue ?? TurnStamp() } }
+    private(set) var earlierTurn = TurnStamp()
     /// The requests of services, and this turn's responses to them.
     var requests: [[UInt8]] = []
     private var serviceResponses: [(ticket: UInt64, response: [UInt8])] = []
@@ -87,6 +102,9 @@ package final class RigPort: WorkerPort {
     /// The output buffers that the worker is writing into.
     private var claims: [(key: ConnectionKey, room: UnsafeMutableRawBufferPointer)] = []
     private static let outputHigh = 1 << 20
+    /// The share of turns in which the callback answers.
+    private static let verdictPercent = 3
+    private static let banned = CompiledPermissions.noAccess(EventCause("the client is banned"))
 
     package init(random: SeededRandom, _ options: RigOptions) {
         self.random = random
@@ -99,8 +117,9 @@ package final class RigPort: WorkerPort {
 
     // MARK: For the rig
 
-    func connect(_ gateway: AdminGateway) {
+    func connect(_ gateway: AdminGateway, _ callback: ModelCallback) {
         self.gateway = gateway
+        self.callback = callback
         authoriser = StoredRulesAuthoriser(within: OpenAuthoriser(), store: gateway.configuration)
     }
 
@@ -135,7 +154,7 @@ package final class RigPort: WorkerPort {
     /// any time.
     var isReadyToPoll: Bool {
         !queries.isEmpty || authenticator != nil || authoriser != nil && gateway == nil
-            || !requests.isEmpty
+            || !requests.isEmpty || !lateVerdicts.isEmpty
             || connections.contains { $0.isReadyToPoll }
     }
 
@@ -158,6 +177,11 @@ package final class RigPort: WorkerPort {
     }
 
     package func takeVerdicts() -> [(token: UInt64, verdict: AccessVerdict)] {
+        if !lateVerdicts.isEmpty, random.chance(percent: Self.verdictPercent) {
+            let (token, verdict, client) = lateVerdicts.removeFirst()
+            callback?.recordArrival(of: verdict, for: client)
+            return [(token, verdict)]
+        }
         guard gateway == nil, authoriser != nil else { return [] }
         return verdicts.withLock { verdicts in
             defer { verdicts = [] }
@@ -204,6 +228,10 @@ package final class RigPort: WorkerPort {
 
     private func append(_ key: ConnectionKey, _ bytes: UnsafeRawBufferPointer) {
         guard let connection = self[key], !connection.isClosing else { return }
+        if let turn, connection.turns.last?.stamp != turn {
+            connection.turns.append((connection.writtenCount, turn))
+        }
+        connection.writtenCount += bytes.count
         if connection.missing > 0 {
             connection.behindGap += bytes
         } else {
@@ -216,6 +244,7 @@ package final class RigPort: WorkerPort {
     package func openGap(_ connection: ConnectionKey, count: Int) {
         invariant(self[connection]?.missing ?? 0 == 0, "a second gap is opened")
         self[connection]?.missing = count
+        self[connection]?.writtenCount += count
     }
 
     package func isGapNext(_ connection: ConnectionKey) -> Bool {
@@ -294,8 +323,15 @@ package final class RigPort: WorkerPort {
     package func nodeMoved(_ moved: MovedNode) {}
     package func ticketSecretsReceived(_ encoded: RawSpan) {}
 
+    /// Adds the stored bans and the callback to the rules, as `AccessControl` does in a real node.
     package func permissions(for client: ClientIdentity) -> Permissions {
-        authoriser?.permissions(for: client) ?? .everything
+        let permissions = authoriser?.permissions(for: client) ?? .everything
+        guard let gateway, client.purpose != .queue else { return permissions }
+        if gateway.configuration.snapshot.bans(client, .zero) { return .compiled(Self.banned) }
+        guard callback?.judges(client.user, in: client.tenant) == true else { return permissions }
+        var rules: CompiledPermissions?
+        if case .compiled(let compiled) = permissions { rules = compiled }
+        return .compiled(CompiledPermissions(nil, of: client, within: rules, needsCallback: true))
     }
 
     package var hasCurrentAccessRules: Bool { gateway?.configuration.isCurrent ?? true }
@@ -319,6 +355,11 @@ package final class RigPort: WorkerPort {
     package func authorize(
         _ action: AccessAction, of client: ClientIdentity, token: UInt64
     ) -> AccessVerdict? {
+        if let callback, callback.judges(client.user, in: client.tenant) {
+            guard case .subscribe = action else { return .allowed(needsDeliveryCheck: false) }
+            lateVerdicts.append((token, callback.verdict(onSubscriptionOf: client), client))
+            return nil
+        }
         guard let authoriser else { return .allowed(needsDeliveryCheck: false) }
         let verdicts = verdicts
         return authoriser.judge(action, of: client) { verdict in

@@ -11,7 +11,7 @@ struct IsolatedRun {
     private static let cpuSecondsMax = 280
 
     let text: String
-    let marks: [CoverageMark]
+    let marks: [SimulationMark]
     let owed: OwedShares
     let faultCount: Int
     /// The first failure without its numbers and lists. Nil if the scenario has passed.
@@ -29,7 +29,7 @@ struct IsolatedRun {
             lines.insert("seed \(scenario.seed): ended with status \(status)", at: 0)
         }
         text = lines.joined(separator: "\n")
-        marks = reached.split(separator: " ").compactMap { CoverageMark(rawValue: String($0)) }
+        marks = reached.split(separator: " ").compactMap { SimulationMark(named: String($0)) }
         faultCount =
             lines[0].components(separatedBy: "faults ").last.flatMap {
                 Int($0.prefix(while: \.isNumber))

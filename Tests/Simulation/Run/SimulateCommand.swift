@@ -15,14 +15,14 @@ struct SimulateCommand {
         var started = 0
         var faults = 0
         var failed: [UInt64] = []
-        var marks: Set<CoverageMark> = []
+        var marks: Set<SimulationMark> = []
         var owed = OwedShares()
     }
 
     static let usage = """
         simulate [WORD...] [SEED [COUNT]]  Draws and runs scenarios; by default 20 from seed 1.
-                                           Each has every WORD: single, cluster, or the name of
-                                           a setting, workload or fault.
+                                           Each has every WORD: single, cluster, traits, or the name of
+                                           a setting, workload, trait or fault.
         simulate FILE.scenario...          Runs stored scenarios; - is standard input.
         simulate rebalance SEED [COUNT]    Runs the simulation of rebalancing.
 
@@ -79,7 +79,7 @@ struct SimulateCommand {
     }
 
     /// The stored scenarios that require one of these marks.
-    private func stored(reaching marks: [CoverageMark]) throws -> [SimulatedScenario] {
+    private func stored(reaching marks: [SimulationMark]) throws -> [SimulatedScenario] {
         try FileManager.default.contentsOfDirectory(atPath: Self.storedFolder).sorted()
             .map { try read("\(Self.storedFolder)/\($0)") }
             .filter { $0.marks.contains(where: marks.contains) }
@@ -101,7 +101,7 @@ struct SimulateCommand {
         if !report.marks.isEmpty {
             line(
                 IsolatedRun.marksPrefix
-                    + report.marks.map(\.rawValue).sorted().joined(separator: " "))
+                    + report.marks.map(\.description).sorted().joined(separator: " "))
         }
         return report.failures.isEmpty
     }
@@ -111,12 +111,13 @@ struct SimulateCommand {
     }
 
     private func runAndSummarize(_ scenarios: [SimulatedScenario]) throws -> Bool {
-        let required = flags.contains("--marks") ? CoverageMark.allCases : []
+        let required = flags.contains("--marks") ? SimulationMark.all : []
         var totals = run(scenarios, addingTo: Totals())
         var missed = required.filter { !totals.marks.contains($0) }
         if !missed.isEmpty {
             line(
-                "running the stored scenarios for " + missed.map(\.rawValue).joined(separator: " "))
+                "running the stored scenarios for "
+                    + missed.map(\.description).joined(separator: " "))
             totals = run(try stored(reaching: missed), addingTo: totals)
             missed.removeAll(where: totals.marks.contains)
         }
@@ -124,7 +125,7 @@ struct SimulateCommand {
         show(totals.owed)
         line(
             "\(totals.started) scenarios, \(totals.faults) faults, "
-                + "\(totals.marks.count) of \(CoverageMark.allCases.count) marks, "
+                + "\(totals.marks.count) of \(SimulationMark.all.count) marks, "
                 + "\(totals.failed.count) failed" + totals.failed.sorted().map { " \($0)" }.joined()
         )
         return totals.failed.isEmpty && missed.isEmpty

@@ -44,6 +44,13 @@ package final class RigClient {
     let tenant: TenantName
     /// Sent in CONNECT, unless the tenant is the default one.
     var user = "user"
+    /// Set it before the first connection.
+    var role = ClientTraits.Role.subscriber
+    private lazy var traits = ClientTraits(rig.traits[tenant] ?? [], role)
+    private var aliases = TopicAliases()
+    private var watched: WatchedConnection?
+    /// The bytes of this connection that came before `input`.
+    private var readCount = 0
     var slowLink: SlowLink?
     /// Whether the client sends PUBACK as soon as it has the start of a padded message.
     var acknowledgesEarly = false
@@ -120,6 +127,8 @@ package final class RigClient {
         change: (inout ConnectPacket) -> Void = { _ in }
     ) -> Bool {
         input = []
+        readCount = 0
+        aliases = TopicAliases()
         deferred = []
         connack = nil
         disconnect = nil
@@ -133,12 +142,27 @@ package final class RigClient {
             version: version, cleanStart: cleanStart, keepAlive: 0,
             clientID: Array(clientID.utf8))
         packet.properties.sessionExpiryInterval = expirySeconds
+        packet.properties.topicAliasMaximum = traits.aliasMax
+        let user = traits.user ?? user
         if tenant != .standard { packet.username = Array("\(tenant)/\(user)".utf8) }
         change(&packet)
+        applyTraits(to: &packet.will)
+        watched = link.flatMap {
+            rig.deliveryChecker?.watch(packet, of: self, as: user, to: $0.worker)
+        }
         isClean = version == .v5 ? packet.properties.sessionExpiryInterval == 0 : cleanStart
         if packet.will != nil { rig.tenantsWithWills.insert(tenant) }
         send { packet.encode(into: &$0) }
         return link != nil
+    }
+
+    private func applyTraits(to will: inout WillMessage?) {
+        guard let checker = rig.deliveryChecker, let own = will else { return }
+        let topic = String(decoding: own.topic, as: UTF8.self)
+        will?.topic = Array(traits.written(topic).utf8)
+        checker.recordSent(
+            String(decoding: own.payload, as: UTF8.self), to: traits.fullTopic(topic),
+            expirySeconds: nil, by: self)
     }
 
     package func subscribe(
@@ -152,7 +176,7 @@ package final class RigClient {
         var request = SubscribeRequest(
             packetID: nextPacketID(),
             entries: filters.map {
-                SubscribeRequest.Entry(filter: Array($0.utf8), options: options)
+                SubscribeRequest.Entry(filter: Array(traits.written($0).utf8), options: options)
             })
         request.subscriptionID = subscriptionID
         send { request.encode(version, into: &$0) }
@@ -161,7 +185,7 @@ package final class RigClient {
 
     package func unsubscribe(_ filters: [String]) -> UInt16 {
         let request = UnsubscribeRequest(
-            packetID: nextPacketID(), filters: filters.map { Array($0.utf8) })
+            packetID: nextPacketID(), filters: filters.map { Array(traits.written($0).utf8) })
         send { request.encode(version, into: &$0) }
         return request.packetID
     }
@@ -173,7 +197,8 @@ package final class RigClient {
     ) -> UInt16 {
         var message = Sending(
             topic: topic, payload: payload, qos: qos, isRetained: retain, padding: padding,
-            expirySeconds: expirySeconds, attempt: newAttempt)
+            expirySeconds: expirySeconds ?? (retain ? nil : traits.expirySeconds),
+            attempt: newAttempt)
         if retain {
             message.number = retainedCounts[topic, default: 0]
             retainedCounts[topic] = message.number + 1
@@ -194,13 +219,19 @@ package final class RigClient {
     }
 
     private func write(_ message: Sending, _ packetID: UInt16, isDuplicate: Bool) {
+        rig.deliveryChecker?.recordSent(
+            message.payload, to: traits.fullTopic(message.topic),
+            expirySeconds: version == .v5 ? message.expirySeconds : nil, by: self)
+        let (topic, alias) = aliases.shorten(
+            traits.written(message.topic),
+            limit: min(traits.aliasMax, connack?.properties.topicAliasMaximum ?? 0))
         send {
             PublishEncoding.encode(
                 PublishFields(
                     version: version, qos: message.qos, dup: isDuplicate,
-                    retain: message.isRetained, packetID: packetID, topicAlias: 0,
+                    retain: message.isRetained, packetID: packetID, topicAlias: alias,
                     messageExpiry: message.expirySeconds),
-                topic: Array(message.topic.utf8), forwarded: [], subscriptionIDs: [],
+                topic: Array(topic.utf8), forwarded: [], subscriptionIDs: [],
                 payload: Array(message.payload.utf8)
                     + Array(repeating: Self.paddingByte, count: message.padding), into: &$0)
         }
@@ -277,7 +308,10 @@ package final class RigClient {
         let new = rig.take(link, limit: slowLink?.burstBytes ?? .max)
         if !new.isEmpty {
             input += new
-            input.removeFirst(forEachPacket(of: input, handle))
+            watched?.beginRead()
+            let count = forEachPacket(of: input, handle)
+            input.removeFirst(count)
+            readCount += count
             if acknowledgesEarly, !hasAcknowledgedEarly { acknowledgeEarly() }
         }
         if rig.isGone(link) {
@@ -305,17 +339,19 @@ package final class RigClient {
     }
 
     /// Calls `handle` for each complete packet. Returns the number of bytes consumed.
+    /// `handle` also gets the packet's place in `output`.
     private func forEachPacket(
-        of output: [UInt8], _ handle: (Packet, RawSpan) -> Void
+        of output: [UInt8], _ handle: (Packet, RawSpan, Range<Int>) -> Void
     ) -> Int {
         var offset = 0
         output.withRawSpan { bytes in
             while case .frame(let header) = FixedHeader.decode(
                 bytes, offset: offset, maximumPacketSize: .max)
             {
-                offset += header.totalSize
+                let place = offset..<offset + header.totalSize
+                offset = place.upperBound
                 do {
-                    handle(try Packet.decode(header, bytes, .client(version)), bytes)
+                    handle(try Packet.decode(header, bytes, .client(version)), bytes, place)
                 } catch {
                     complaints.append("\(clientID): \(error)")
                 }
@@ -324,12 +360,13 @@ package final class RigClient {
         return offset
     }
 
-    private func handle(_ packet: Packet, _ bytes: RawSpan) {
+    private func handle(_ packet: Packet, _ bytes: RawSpan, _ place: Range<Int>) {
         switch packet {
         case .connack(let packet):
             connack = packet
+            if let watched { rig.deliveryChecker?.recordConnack(on: watched) }
             report(.connect, packet.reasonCode)
-        case .publish(let packet): handle(packet, bytes)
+        case .publish(let packet): handle(packet, bytes, place)
         case .acknowledgement(let type, let packet): handle(type, packet)
         case .suback(let packet), .unsuback(let packet):
             responses[packet.packetID] = packet.reasonCodes
@@ -343,17 +380,25 @@ package final class RigClient {
         }
     }
 
-    private func handle(_ packet: PublishPacket, _ bytes: RawSpan) {
+    private func handle(_ packet: PublishPacket, _ bytes: RawSpan, _ place: Range<Int>) {
         if exchange(&hasAcknowledgedEarly, with: false) { return }
         let payload = bytes.array(packet.payload)
         let text =
             payload.last == Self.paddingByte
             ? payload.prefix { $0 != Self.paddingByte } : payload[...]
+        let topic = resolveTopic(of: packet, bytes)
         let message = RigMessage(
-            topic: String(decoding: bytes.array(packet.topic), as: UTF8.self),
+            topic: traits.read(topic),
             payload: String(decoding: text, as: UTF8.self),
             qos: packet.qos, isDuplicate: packet.dup, isRetained: packet.retain,
             subscriptionIDs: packet.subscriptionIDs(bytes), connection: connectionCount)
+        if let watched, let connection {
+            let delivery = DeliveryChecker.Delivery(
+                packet: packet, name: FeatureName(topic), payload: message.payload,
+                size: place.count, properties: bytes.array(packet.properties),
+                written: connection.turn(at: readCount + place.lowerBound))
+            rig.deliveryChecker?.check(delivery, at: self, on: watched)
+        }
         switch packet.qos {
         case .atMostOnce: received.append(message)
         case .atLeastOnce:
@@ -363,6 +408,15 @@ package final class RigClient {
             if unreleased.insert(packet.packetID).inserted { received.append(message) }
             respond(.pubrec, packet.packetID, to: message.payload)
         }
+    }
+
+    /// Tests that ask for aliases themselves see the topics as they are on the wire.
+    private func resolveTopic(of packet: PublishPacket, _ bytes: RawSpan) -> String {
+        let topic = String(decoding: bytes.array(packet.topic), as: UTF8.self)
+        guard traits.aliasMax > 0, packet.topicAlias != 0 else { return topic }
+        let resolved = aliases.resolve(topic, packet.topicAlias, limit: traits.aliasMax)
+        if resolved == nil { complaints.append("\(clientID): invalid alias \(packet.topicAlias)") }
+        return resolved ?? topic
     }
 
     private func handle(_ type: PacketType, _ packet: AckPacket) {
@@ -381,6 +435,7 @@ package final class RigClient {
         if isEnd {
             let message = sending[index].message
             acknowledged[message.payload] = packet.reasonCode
+            rig.deliveryChecker?.recordAcknowledged(message.payload, to: self)
             acknowledgedInOrder.append(message.payload)
             if message.isRetained, packet.reasonCode.isFailure {
                 refusedRetained[message.topic, default: []].insert(message.number)
@@ -414,6 +469,7 @@ package final class RigClient {
     }
 
     private func acknowledge(_ type: PacketType, _ packetID: UInt16) {
+        if type == .puback || type == .pubcomp { watched?.release(packetID) }
         send {
             AckEncoding.write(
                 type, version, packetID: packetID, reasonCode: .success, into: &$0)

@@ -16,6 +16,9 @@ final class SimulatedActor {
     let isLeftAlone: Bool
     /// The Receive Maximum in its CONNECT.
     var receiveMaximum = UInt16.max
+    var packetSizeMax: UInt32?
+    /// Whether an operator may have deleted its persistent session.
+    var mayLoseSession = false
     var will: WillMessage?
     var retainHandling = SubscriptionOptions.RetainHandling.send
     /// Apply to the messages that it publishes.
@@ -59,6 +62,7 @@ final class SimulatedActor {
         self.isStored = isStored
         self.isLeftAlone = isLeftAlone
         client = RigClient(rig, in: tenant, name, version: version)
+        if kind == .publisher { client.role = .publisher }
     }
 
     /// Whether this is a subscriber that is not a member of a shared subscription.
@@ -100,6 +104,7 @@ final class SimulatedActor {
         if !isStored { subscribedSince = nil }
         client.connect(to: worker, cleanStart: !isStored, expirySeconds: isStored ? 3_600 : 0) {
             $0.properties.receiveMaximum = receiveMaximum
+            $0.properties.maximumPacketSize = packetSizeMax
             $0.will = will
         }
     }
@@ -216,7 +221,7 @@ final class SimulatedActor {
             client.resumeSending()
             journal.repeated.formUnion(client.repeated)
         } else {
-            if isStored, client.connectionCount > 1, subscribedSince != nil {
+            if isStored, client.connectionCount > 1, subscribedSince != nil, !mayLoseSession {
                 journal.fail("\(client.clientID) lost its persistent session")
             }
             client.forgetSession()

@@ -36,11 +36,18 @@ struct Fault: Equatable, CustomStringConvertible {
         case rangeChanges
         /// Moves replicas between the loops of their nodes.
         case homeMoves
-        /// Workloads carry out the remaining ones.
+        /// Workloads carry out the following ones.
         case destinationOutage, consumerStall, denyCleanMembers
         case editSink, addSinkStream, removeSinkStream, replayLetters, editGroup, denyMember,
             denyTopic,
             changeLogins, quota
+        /// `TenantOperator` carries these out in `tenant`. `amount` chooses among their variants.
+        case changeMount, changeRule, ban, purgeQueue, deleteUser, deleteTenant
+
+        var concernsTenant: Bool {
+            [.changeMount, .changeRule, .ban, .purgeQueue, .deleteUser, .deleteTenant].contains(
+                self)
+        }
 
         /// The workload that carries it out.
         var workload: WorkloadKind? {
@@ -55,7 +62,9 @@ struct Fault: Equatable, CustomStringConvertible {
         }
 
         /// Whether it is a fault of nodes. No other kind may interrupt their service.
-        var strikesNodes: Bool { workload == nil && self != .rangeChanges && self != .homeMoves }
+        var strikesNodes: Bool {
+            workload == nil && !concernsTenant && self != .rangeChanges && self != .homeMoves
+        }
     }
 
     var kind: Kind
@@ -65,12 +74,14 @@ struct Fault: Equatable, CustomStringConvertible {
     var amount = 0
     /// If set, the fault waits from `start` on, and strikes the next node that reaches this mark.
     var mark: CoverageMark?
+    var tenant: WorkloadKind?
 
     var description: String {
         var text = "\(kind) at=\(start)"
         if length > 0 { text += " for=\(length)" }
         if !nodes.isEmpty { text += " nodes=" + nodes.map(String.init).joined(separator: ",") }
         if amount != 0 { text += " amount=\(amount)" }
+        if let tenant { text += " tenant=\(tenant)" }
         return text + (mark.map { " mark=\($0)" } ?? "")
     }
 
@@ -106,6 +117,8 @@ extension Fault {
             case ("for", let number?, _) where number >= 0: length = number
             case ("amount", let number?, _): amount = number
             case ("nodes", _, _): nodes = value.split(separator: ",").map { Int($0) ?? -1 }
+            case ("tenant", _, _) where WorkloadKind(rawValue: value) != nil:
+                tenant = WorkloadKind(rawValue: value)
             case ("mark", _, let named?): mark = named
             default: return nil
             }

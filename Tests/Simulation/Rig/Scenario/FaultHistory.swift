@@ -20,7 +20,7 @@ struct FaultHistory {
     /// Set by `ServiceChecker` while the cluster must serve despite an outage.
     var mustServe = false
     /// When the faults or actions of each kind that have begun will have ended, or `Int.max`.
-    private var ends: [(kind: Fault.Kind, time: Int)] = []
+    private var ends: [(kind: Fault.Kind, tenant: WorkloadKind?, time: Int)] = []
 
     /// Whether the cluster has not been whole since a fault began.
     var isRecovering: Bool { disturbances.last?.upperBound == .max }
@@ -42,7 +42,9 @@ struct FaultHistory {
 
     /// When the last fault or action of this kind ended, `Int.max` while one lasts, or nil if none
     /// has begun.
-    func end(of kind: Fault.Kind) -> Int? { ends.filter { $0.kind == kind }.map(\.time).max() }
+    func end(of kind: Fault.Kind, in tenant: WorkloadKind? = nil) -> Int? {
+        ends.filter { $0.kind == kind && $0.tenant == tenant }.map(\.time).max()
+    }
 
     mutating func recordTime(_ span: Int, isAnyRunning: Bool, isAnyServing: () -> Bool) {
         if !isAnyRunning {
@@ -53,10 +55,12 @@ struct FaultHistory {
         }
     }
 
-    mutating func recordStart(of kind: Fault.Kind) { ends.append((kind, .max)) }
+    mutating func recordStart(of fault: Fault) { ends.append((fault.kind, fault.tenant, .max)) }
 
-    mutating func recordEnd(of kind: Fault.Kind, now: Int) {
-        if let index = ends.firstIndex(where: { $0 == (kind, .max) }) { ends[index].time = now }
+    mutating func recordEnd(of fault: Fault, now: Int) {
+        if let index = ends.firstIndex(where: { $0 == (fault.kind, fault.tenant, .max) }) {
+            ends[index].time = now
+        }
     }
 
     mutating func begin(_ fault: Fault, now: Int) {

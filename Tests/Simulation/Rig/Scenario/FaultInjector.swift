@@ -70,7 +70,7 @@ final class FaultInjector {
         case .homeMoves: moveHomes()
         case .destinationOutage, .consumerStall, .editSink, .addSinkStream, .removeSinkStream,
             .replayLetters, .editGroup, .denyCleanMembers, .denyMember, .denyTopic, .changeLogins,
-            .quota:
+            .quota, .changeMount, .changeRule, .ban, .purgeQueue, .deleteUser, .deleteTenant:
             break
         }
     }

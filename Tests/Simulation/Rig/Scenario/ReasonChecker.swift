@@ -89,6 +89,7 @@ final class ReasonChecker {
         guard let code = refusal.code else {
             return isDisturbed || refusal.client.slowLink != nil && limitsQueues
         }
+        if let workload, traitsExplain(refusal, code, in: workload) { return true }
         if isDisturbed, Self.unavailable.contains(code) { return true }
         // A shortage of memory may refuse those who cause it, before the acknowledgement.
         let lacksMemory = workload == .fleet && scenario.has(.memoryMiB)
@@ -107,6 +108,22 @@ final class ReasonChecker {
                 || workload == .sessions && scenario.has(.adminRequests)
         default: return false
         }
+    }
+
+    private func traitsExplain(_ refusal: Refusal, _ code: ReasonCode, in workload: WorkloadKind)
+        -> Bool
+    {
+        func follows(_ kind: Fault.Kind) -> Bool {
+            world.isAffected(by: kind, in: workload, since: world.now)
+        }
+        let client = refusal.client
+        guard code == .notAuthorized, client.tenant == workload.tenant else { return false }
+        if follows(.deleteTenant) { return true }
+        guard client.user.hasPrefix(Visitor.userPrefix) else {
+            return client.clientID == workload.bannedClientID && follows(.ban)
+        }
+        return refusal.kind == .subscribe && follows(.changeRule)
+            || client.user == TenantOperator.firstUser && (follows(.ban) || follows(.deleteUser))
     }
 
     // MARK: Drops
@@ -141,6 +158,9 @@ final class ReasonChecker {
         _ reason: DropReason, of tenant: TenantName, _ workload: WorkloadKind, since time: Int
     ) -> Bool {
         func follows(_ kind: Fault.Kind) -> Bool { world.isAffected(by: kind, since: time) }
+        if tenant == workload.tenant, traitsExplain(reason, in: workload, since: time) {
+            return true
+        }
         let isDisturbed = world.isDisturbed(since: time)
         let limitsQueues = limitsQueues(of: workload, since: time)
         switch reason {
@@ -169,6 +189,44 @@ final class ReasonChecker {
         case .noPubPermission: return workload == .fleet && follows(.denyTopic)
         case .noLocal, .oversize, .mailboxFull, .publishRate, .fanoutLimit,
             .invalidTopic, .retainRefused, .loopLate, .receiverRefused, .purged:
+            return false
+        }
+    }
+
+    /// The workload and its visitors check that these drops are not of messages that they are owed.
+    private func traitsExplain(_ reason: DropReason, in workload: WorkloadKind, since time: Int)
+        -> Bool
+    {
+        func follows(_ kinds: Fault.Kind...) -> Bool {
+            kinds.contains { world.isAffected(by: $0, in: workload, since: time) }
+        }
+        // The messages that such an action has denied may wait in a queue for any time.
+        func hasBegun(_ kind: Fault.Kind) -> Bool {
+            world.history.end(of: kind, in: workload) != nil
+        }
+        let traits = scenario.traits(of: workload)
+        let readers = world.visitors[workload]?.readers ?? []
+        func visitorsHave(_ trait: Trait) -> Bool { !readers.isEmpty && traits.contains(trait) }
+        let hasClean = readers.contains { !$0.actor.isStored }
+        switch reason {
+        case .sessionClosed, .channelError: return hasClean || follows(.deleteUser, .deleteTenant)
+        case .groupUnavailable:
+            return traits.contains(.cleanMembers) || traits.contains(.orderedMembers)
+                || hasBegun(.changeMount) || follows(.deleteUser, .deleteTenant)
+        case .noSubPermission:
+            return visitorsHave(.rules) || visitorsHave(.mountedSubscribers)
+                || hasBegun(.changeMount) || hasBegun(.changeRule)
+                || hasClean && follows(.ban) || follows(.deleteUser, .deleteTenant)
+        case .noPubPermission: return follows(.ban, .deleteTenant)
+        case .willSuppressed: return follows(.deleteTenant)
+        case .offlineQoS0: return readers.contains(where: \.actor.isStored)
+        case .oversize: return visitorsHave(.smallPackets)
+        case .expired: return visitorsHave(.expiring)
+        case .resourceExhausted: return hasClean && traits.contains(.fanOutQuota)
+        case .purged: return follows(.purgeQueue)
+        case .overflow, .queueBudget, .slowConsumer, .storeError, .diskFull, .memoryPressure,
+            .noLocal, .mailboxFull, .publishRate, .fanoutLimit, .invalidTopic, .retainRefused,
+            .loopLate, .receiverRefused:
             return false
         }
     }

@@ -72,20 +72,31 @@ extension RigOptions {
         var queues = ["ClientIdBoundToPrincipal": "\(!scenario.has(.changeLogins))"]
         if scenario.has(.queueLength) { queues["SessionInboxSize"] = "\(scenario[.queueLength])" }
         if scenario.has(.dropsOldest) { queues["SlowConsumerPolicy"] = "dropOldest" }
+        var tenants = [
+            WorkloadKind.flood.tenant: TenantOverrides(FloodWorkload.settings),
+            WorkloadKind.fleet.tenant: TenantOverrides(queues),
+            WorkloadKind.streams.tenant: TenantOverrides(queues),
+            WorkloadKind.sessions.tenant: SessionWorkload.settings(of: scenario),
+        ]
+        for (workload, traits) in scenario.traits {
+            tenants[workload.tenant, default: TenantOverrides()].merge(
+                TenantOverrides(TenantPolicy(traits).settings))
+        }
         var table = TenantTable()
         table.configure(
             defaults: TenantOverrides(["ExtendedTopics": "true"]),
-            tenants: [
-                WorkloadKind.flood.tenant: TenantOverrides(FloodWorkload.settings),
-                WorkloadKind.fleet.tenant: TenantOverrides(queues),
-                WorkloadKind.streams.tenant: TenantOverrides(queues),
-                WorkloadKind.sessions.tenant: SessionWorkload.settings(of: scenario),
-            ], acceptsUnknown: true)
+            tenants: tenants, acceptsUnknown: true)
         return table
     }
 }
 
 extension TenantOverrides {
+    mutating func merge(_ other: TenantOverrides) {
+        for (row, value) in other.listing {
+            do { try set(row, to: value) } catch { preconditionFailure("\(error)") }
+        }
+    }
+
     init(_ settings: [String: String]) {
         self.init()
         for (name, value) in settings {

@@ -21,7 +21,8 @@ package struct ScenarioDraw {
     private var scenario = SimulatedScenario()
 
     /// If the seed's own scenario lacks one of `words`, further seeds are derived from it. A word
-    /// is `single`, `cluster`, or the name of a setting, workload or fault. Nil if none matches.
+    /// is `single`, `cluster`, or the name of a setting, workload, trait or fault. Nil if none
+    /// matches.
     package static func scenario(
         seed: UInt64, with words: [String] = [], avoidsKnownIssues: Bool = true
     ) -> SimulatedScenario? {
@@ -32,7 +33,7 @@ package struct ScenarioDraw {
             for issue in KnownIssue.all where avoidsKnownIssues { issue.avoid(&scenario) }
             let names =
                 [scenario.nodeCount > 1 ? "cluster" : "single"] + scenario.workloads.map(\.rawValue)
-                + scenario.faults.map(\.kind.rawValue)
+                + scenario.faults.map(\.kind.rawValue) + scenario.traitNames
             let matches = zip(words, settings).allSatisfy { word, setting in
                 setting.map { scenario[$0] != $0.standard } ?? names.contains(word)
             }
@@ -48,6 +49,7 @@ package struct ScenarioDraw {
         draw(.ranges, [1, 1, 2])
         draw(.lateMailPercent, [0, 10, 30])
         draw(.checkpointBytes, [0, 2_048, 16_384])
+        var mayHaveTraits = false
         // The three long kinds together take about a fifth of the time.
         switch random.below(100) {
         case 0..<1: drawComparison()
@@ -60,10 +62,12 @@ package struct ScenarioDraw {
         default:
             drawOverlappingFaults()
             if random.chance(percent: 30) { addDirectWorkload() }
+            mayHaveTraits = true
         }
         draw(.directDeadline, [2, 5, 25, 25, 400], percent: 65)
         if !scenario.has(.directDeadline) { draw(.directDelivery, [1], percent: 70) }
         if scenario.workloads.contains(.direct) { draw(.gatewayWindow, [4, 10, 20], percent: 60) }
+        if mayHaveTraits { scenario.drawTraits() }
         scenario.faults.sort { $0.start < $1.start }
     }
 
@@ -252,7 +256,9 @@ package struct ScenarioDraw {
 
     private mutating func drawActions() {
         for kind in Fault.Kind.allCases
-        where !kind.strikesNodes && kind.workload.map(scenario.workloads.contains) != false {
+        where !kind.strikesNodes && !kind.concernsTenant
+            && kind.workload.map(scenario.workloads.contains) != false
+        {
             if random.chance(percent: kind.workload == nil ? 20 : 40) { add(kind) }
         }
     }

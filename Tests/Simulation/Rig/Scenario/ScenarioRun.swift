@@ -11,18 +11,28 @@ final class ScenarioRun {
     /// A workload with its own choices and records.
     private final class Slot {
         let kind: WorkloadKind
+        let name: String
+        let interval: Int
         let workload: any Workload
         var random: SeededRandom
         var journal = Journal()
         var due = 0
 
         init(_ kind: WorkloadKind, _ world: World) {
-            self.kind = kind
+            (self.kind, name, interval) = (kind, kind.rawValue, kind.interval)
             random = world.scenario.random(for: kind.rawValue)
             workload = kind.make(in: world, &random)
             journal.allowsDataLoss = world.scenario.allowsDataLoss
             journal.hasRestore = world.scenario.has(.restore)
         }
+
+        init(_ visitors: Visitors, in kind: WorkloadKind, _ world: World) {
+            (self.kind, name, interval) = (kind, "visitors of \(kind)", 0)
+            random = world.scenario.random(for: name)
+            workload = visitors
+        }
+
+        var hasVisitors: Bool { workload is Visitors }
     }
 
     private static let checkInterval = 200
@@ -33,7 +43,12 @@ final class ScenarioRun {
 
     private let world: World
     private let reasons: ReasonChecker
+    private let deliveries: DeliveryChecker
     private let slots: [Slot]
+    /// The workloads whose tenant an operator has deleted. Their clients go on, and are owed nothing.
+    private var deleted: Set<WorkloadKind> = []
+    /// The actions on tenants that have begun under load.
+    private var loadedActions: Set<Fault.Kind> = []
     /// The node that has last reached each mark, and when.
     private var marks: [CoverageMark: (node: Int, time: Int)] = [:]
     private var timeline: [String] = []
@@ -45,13 +60,22 @@ final class ScenarioRun {
     private var acknowledgedCount = 0
     private var owed = OwedShares()
     private var checkDue = 0
+    private var hasStarted = false
     private var haveClientsLeft = false
 
     init(_ scenario: SimulatedScenario) {
         let world = World(scenario)
         self.world = world
         reasons = ReasonChecker(world)
-        slots = scenario.workloads.map { Slot($0, world) }
+        deliveries = DeliveryChecker(world)
+        world.rig.deliveryChecker = deliveries
+        var slots = scenario.workloads.map { Slot($0, world) }
+        for kind in scenario.workloads {
+            guard let visitors = Visitors(world, in: kind) else { continue }
+            world.visitors[kind] = visitors
+            slots.append(Slot(visitors, in: kind, world))
+        }
+        self.slots = slots
     }
 
     func workload(_ kind: WorkloadKind) -> (any Workload)? {
@@ -80,12 +104,27 @@ final class ScenarioRun {
                 ("faults", world.history.count), ("actions", actionCount),
                 ("seconds", world.now / 1_000), ("acknowledged", acknowledgedCount),
             ],
-            failures: world.failures, digest: world.rig.digest, marks: Set(marks.keys),
+            failures: world.failures, digest: world.rig.digest, marks: reached,
             owed: owed, timeline: timeline)
         world.rig.observeRefusal = nil
         world.services.end()
+        world.rig.deliveryChecker = nil
+        world.visitors = [:]
         return report
     }
+
+    private var reached: Set<SimulationMark> {
+        var traits = deliveries.reached
+        for workload in world.scenario.workloads {
+            traits.formUnion(world.effectiveTraits(of: workload))
+        }
+        return Set(marks.keys.map { SimulationMark($0) })
+            .union(traits.map { SimulationMark($0) })
+            .union(loadedActions.map { SimulationMark($0) })
+    }
+
+    /// The slots whose clients must settle, and get their messages.
+    private var owedSlots: [Slot] { slots.filter { $0.hasVisitors || !deleted.contains($0.kind) } }
 
     private func note(_ text: String) { timeline.append("\(world.now) \(text)") }
 
@@ -102,10 +141,12 @@ final class ScenarioRun {
             world.expect(world.history.count > 0, "node \(node) was declared dead without a fault")
         }
         let now = world.now
-        for slot in slots where now >= slot.due && !haveClientsLeft {
-            slot.due = now + slot.kind.interval
+        // A cluster refuses mounted clients until it has activated its first version.
+        let mayAct = !haveClientsLeft && (hasStarted || world.scenario.traits.isEmpty)
+        for slot in slots where now >= slot.due && mayAct {
+            slot.due = now + slot.interval
             slot.workload.act(&slot.random, &slot.journal)
-            for failure in slot.journal.failures { world.fail("\(slot.kind): \(failure)") }
+            for failure in slot.journal.failures { world.fail("\(slot.name): \(failure)") }
         }
         if rangeChangeCount > 0 { checkReadiness() }
         reasons.observeDisks()
@@ -129,6 +170,7 @@ final class ScenarioRun {
             world.history.recordRecovery(now: world.now)
         }
         reasons.checkMemory()
+        deliveries.checkOpen()
         if !haveClientsLeft { reasons.checkDrops() }
         (rig.roleViolations + rig.verificationFaults).forEach(world.fail)
         for node in world.members where !rig.dead.contains(node) {
@@ -148,11 +190,17 @@ final class ScenarioRun {
                     $0.worker.sendBuffer.versions.active >= version
                 }
         }
+        for kind in world.scenario.workloads where world.scenario.traits(of: kind).contains(.rules)
+        {
+            world.changeRules(of: kind.tenant) { $0.hidesTopics = true }
+        }
+        hasStarted = true
         for slot in slots { slot.workload.prepare() }
+        world.isPrepared = true
         world.require("\(unsettled) to begin") { unsettled.isEmpty }
     }
 
-    private var unsettled: [String] { slots.filter { !$0.workload.isSettled }.map(\.kind.rawValue) }
+    private var unsettled: [String] { owedSlots.filter { !$0.workload.isSettled }.map(\.name) }
 
     private func load() {
         let faults = world.scenario.faults
@@ -182,11 +230,12 @@ final class ScenarioRun {
         note("\(fault.kind) \(fault.nodes)")
         if !fault.kind.strikesNodes { actionCount += 1 }
         if fault.kind == .rangeChanges { rangeChangeCount += 1 }
-        world.history.recordStart(of: fault.kind)
+        world.history.recordStart(of: fault)
         world.inject(fault)
         if fault.kind == .rangeChanges { rangeChangeCount -= 1 }
         if let kind = fault.kind.workload { perform(fault, in: kind) }
-        world.history.recordEnd(of: fault.kind, now: world.now)
+        if let kind = fault.tenant { operate(fault, in: kind) }
+        world.history.recordEnd(of: fault, now: world.now)
         note("end of \(fault.kind)")
     }
 
@@ -195,6 +244,15 @@ final class ScenarioRun {
         while needsOperator, !world.isOver, !busyOperators.insert(kind).inserted { world.wait(100) }
         workload(kind)?.perform(action)
         if needsOperator { busyOperators.remove(kind) }
+    }
+
+    private func operate(_ action: Fault, in kind: WorkloadKind) {
+        if world.isLoaded { loadedActions.insert(action.kind) }
+        if action.kind == .deleteTenant {
+            deleted.insert(kind)
+            slots.first { $0.kind == kind }?.journal.allowsDataLoss = true
+        }
+        TenantOperator(action, in: kind, world).run()
     }
 
     private func settle() {
@@ -226,8 +284,8 @@ final class ScenarioRun {
 
     /// A message that is missing may still arrive, so a workload fails only at the deadline.
     private func verify() {
-        for slot in slots where !world.isOver { slot.workload.finish() }
-        for slot in slots {
+        for slot in owedSlots where !world.isOver { slot.workload.finish() }
+        for slot in owedSlots {
             var journal = slot.journal
             world.wait(Self.deliveryTime, every: 500) {
                 journal = slot.journal
@@ -235,19 +293,22 @@ final class ScenarioRun {
                 return journal.failures.isEmpty
             }
             acknowledgedCount += journal.acknowledgedCount
-            owed.add(journal.deliveries, to: slot.kind.rawValue)
-            for failure in journal.failures { world.fail("\(slot.kind): \(failure)") }
-            if slot.kind == .direct { recordDirectShare(of: journal.deliveries.all) }
+            owed.add(journal.deliveries, to: slot.hasVisitors ? "visitors" : slot.name)
+            for failure in journal.failures { world.fail("\(slot.name): \(failure)") }
+            // The nodes do not count the direct deliveries to visitors apart.
+            if slot.kind == .direct, world.visitors.isEmpty {
+                recordDirectShare(of: journal.deliveries.all)
+            }
         }
+        deliveries.checkOpen()
         reasons.checkDrops()
     }
 
     /// The checks say little about direct delivery unless many messages take that path.
     private func recordDirectShare(of deliveries: Int) {
-        let direct = world.rig.rigWorkers.reduce(0) {
-            $0 + Int($1.worker.metrics[.deliveriesDirect])
-        }
-        owed.add(OwedShares.Count(owed: min(direct, deliveries), all: deliveries), to: "bypassing")
+        owed.add(
+            OwedShares.Count(owed: min(world.directCount, deliveries), all: deliveries),
+            to: "bypassing")
     }
 
     private func leave() {

@@ -10,6 +10,10 @@ extension SimulatedScenario: CustomStringConvertible {
     package var description: String {
         var lines = ["seed \(seed)"] + changedSettings.map { "\($0) \(self[$0])" }
         lines.append((["workloads"] + workloads.map(\.rawValue)).joined(separator: " "))
+        for workload in workloads where traits[workload] != nil {
+            let names = Trait.allCases.filter(traits(of: workload).contains).map(\.rawValue)
+            lines.append((["traits", workload.rawValue] + names).joined(separator: " "))
+        }
         lines += faults.map(\.description) + marks.map { "reaches \($0)" }
         if let expectedFailure { lines.append("fails " + expectedFailure) }
         return lines.joined(separator: "\n")
@@ -21,7 +25,7 @@ extension SimulatedScenario: CustomStringConvertible {
             let words = line.split(whereSeparator: \.isWhitespace).map(String.init)
             guard let name = words.first, !read(name, Array(words.dropFirst())) else { continue }
             throw SyntaxError(
-                description: "'\(line)' is no valid setting, list of workloads or fault")
+                description: "'\(line)' is no valid setting, list of workloads or traits, or fault")
         }
         if let problem { throw SyntaxError(description: problem) }
     }
@@ -33,7 +37,11 @@ extension SimulatedScenario: CustomStringConvertible {
         } else if name == "workloads" {
             workloads = words.compactMap(WorkloadKind.init)
             return Set(workloads).count == words.count
-        } else if name == "reaches", let mark = CoverageMark(rawValue: value) {
+        } else if name == "traits", let workload = words.first.flatMap(WorkloadKind.init) {
+            let named = Set(words.dropFirst().compactMap(Trait.init))
+            traits[workload] = named
+            return !named.isEmpty && named.count == words.count - 1
+        } else if name == "reaches", let mark = SimulationMark(named: value) {
             marks.append(mark)
         } else if name == "fails" {
             expectedFailure = value

@@ -7,6 +7,7 @@ import Base
 ///   seed 17
 ///   loops 2
 ///   workloads order sinks
+///   traits order mountedSubscribers storedReader
 ///   crash at=1200 for=3000 nodes=0,2
 ///   editSink at=1500 amount=1
 /// ```
@@ -14,9 +15,11 @@ package struct SimulatedScenario: Equatable, Sendable {
     /// Seeds the timing of the run, and the choices of each workload and fault separately.
     package var seed: UInt64 = 0
     var workloads: [WorkloadKind] = []
+    /// No set is empty.
+    var traits: [WorkloadKind: Set<Trait>] = [:]
     var faults: [Fault] = []
     /// The marks that a test must reach.
-    package var marks: [CoverageMark] = []
+    package var marks: [SimulationMark] = []
     /// For a known issue, a part of the failure that the run must have.
     var expectedFailure: String?
     private var settings = Self.standardSettings
@@ -62,6 +65,7 @@ package struct SimulatedScenario: Equatable, Sendable {
         {
             return "the workload \(kind) needs a cluster, and exactly one fault of nodes"
         }
+        if let traitProblem { return traitProblem }
         let stray = faults.first {
             $0.kind.strikesNodes && $0.nodes.isEmpty
                 || !$0.nodes.allSatisfy((0..<nodeCount).contains)

@@ -6,7 +6,7 @@ package struct SimulationReport: Sendable {
     package var counts: [(name: String, count: Int)] = []
     package var failures: [String] = []
     package var digest = SimulationDigest()
-    package var marks: Set<CoverageMark> = []
+    package var marks: Set<SimulationMark> = []
     package var owed = OwedShares()
     /// When each fault began and ended.
     var timeline: [String] = []

@@ -65,19 +65,31 @@ extension World {
     }
 
     /// Returns when every node has the record. Its condition keeps a late copy from doing harm.
-    func store<Record: StoredRecord>(_ record: Record) {
+    @discardableResult
+    func store(_ record: some StoredRecord) -> UInt64 { store(record, at: record.key) }
+
+    /// Without a record, it deletes the key. Returns a revision that has the change.
+    func store<Record: StoredRecord>(
+        _ record: Record?, at key: StoredKey, with others: [StoredChange] = []
+    ) -> UInt64 {
         let revision = insist(on: "a change of \(Record.kind)") { channel -> UInt64 in
-            let old: Versioned<Record>? = try channel.currentConfiguration().record(record.key)
-            let put = try StoredChange.put(
-                record, if: old.map { .revision($0.revision) } ?? .absent)
-            let response = channel.ask(.changeConfiguration([put]))
+            let old: Versioned<Record>? = try channel.currentConfiguration().record(key)
+            let condition: StoredChange.Condition = old.map { .revision($0.revision) } ?? .absent
+            let change = try record.map { try StoredChange.put($0, if: condition) }
+            let response = channel.ask(
+                .changeConfiguration([change ?? .delete(key, if: condition)] + others))
             guard case .configurationChanged(.applied(let revision, _)) = response else {
                 throw QueueError(response)
             }
             return revision
         }
+        awaitRevision(revision ?? 0)
+        return revision ?? 0
+    }
+
+    func awaitRevision(_ revision: UInt64) {
         require("the change to reach every node") {
-            members.allSatisfy { rig.configuration(of: $0).snapshot.revision >= revision ?? 0 }
+            members.allSatisfy { rig.configuration(of: $0).snapshot.revision >= revision }
         }
     }
 

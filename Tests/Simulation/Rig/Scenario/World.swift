@@ -21,6 +21,11 @@ final class World {
     /// Whether workloads publish and disturb their clients. Otherwise they settle.
     var isLoaded = false
     var loadBegan: Int?
+    /// Whether every workload has created what it needs.
+    var isPrepared = false
+    /// One for each tenant of the workloads.
+    let policies: [TenantName: PolicyHistory]
+    var visitors: [WorkloadKind: Visitors] = [:]
     private lazy var control = NodeControl(self)
     /// For the choices of workloads' scripts.
     var random: SeededRandom
@@ -33,6 +38,14 @@ final class World {
         admin = RigAdminClient(rig)
         guard let services = rig.services else { preconditionFailure("the rig has no services") }
         self.services = services
+        var policies: [TenantName: PolicyHistory] = [:]
+        for workload in scenario.workloads {
+            policies[workload.tenant] = PolicyHistory(TenantPolicy(scenario.traits(of: workload)))
+            rig.traits[workload.tenant] = scenario.traits[workload]
+            guard scenario.traits(of: workload).contains(.callback) else { continue }
+            services.callback.tenants.insert(workload.tenant)
+        }
+        self.policies = policies
         services.threads.delayPercent = scenario[.lateThreadPercent]
         if scenario.has(.synchronizedClocks) { members.forEach(rig.synchronizeClock) }
     }
@@ -59,6 +72,12 @@ final class World {
     /// A node with a fault learns late that a rule or setting has changed again.
     func isAffected(by kind: Fault.Kind, since time: Int) -> Bool {
         guard let end = history.end(of: kind) else { return false }
+        return time - Self.spreadTime < end || isDisturbed(since: time)
+    }
+
+    /// The same for an action on one workload's tenant.
+    func isAffected(by kind: Fault.Kind, in workload: WorkloadKind, since time: Int) -> Bool {
+        guard let end = history.end(of: kind, in: workload) else { return false }
         return time - Self.spreadTime < end || isDisturbed(since: time)
     }
 
@@ -109,6 +128,27 @@ final class World {
 
     func dropCount(of tenant: TenantName, _ reasons: [DropReason] = DropReason.allCases) -> Int {
         totals.reduce(0) { sum, one in reasons.reduce(sum) { $0 + Int(one.value($1, of: tenant)) } }
+    }
+
+    /// The messages that the running processes have delivered directly.
+    var directCount: Int {
+        rig.rigWorkers.reduce(0) { $0 + Int($1.worker.metrics[.deliveriesDirect]) }
+    }
+
+    /// The traits of a workload whose effect shows in the counters, or in what visitors have got.
+    func effectiveTraits(of workload: WorkloadKind) -> Set<Trait> {
+        let drops: [Trait: DropReason] = [
+            .rules: .noSubPermission, .smallPackets: .oversize, .expiring: .expired,
+            .fanOutQuota: .resourceExhausted,
+        ]
+        let readers = visitors[workload]?.readers.filter { !$0.client.received.isEmpty } ?? []
+        return scenario.traits(of: workload).filter { trait in
+            if let reason = drops[trait] { return dropCount(of: workload.tenant, [reason]) > 0 }
+            if trait == .quick {
+                return directCount > 0 && readers.contains(where: \.actor.isStored)
+            }
+            return readers.contains { $0.kind == trait }
+        }
     }
 
     // MARK: Scripts

@@ -28,6 +28,7 @@ final class RigServices: @unchecked Sendable {
     }
 
     let threads: RigThreads
+    let callback = ModelCallback()
     /// Makes the connectors of each tenant.
     var connectors: [TenantName: (RigRuntime) -> any Connector] = [:]
     /// By node. Nil while it is dead.
@@ -48,7 +49,7 @@ final class RigServices: @unchecked Sendable {
         gateway.clock = clock
         gateway.connect(mailboxes, node: rig.id(of: node), workers: workers.count, store)
         store.connect { for mailbox in mailboxes { _ = mailbox.post([]) } }
-        for one in workers { one.port.connect(gateway) }
+        for one in workers { one.port.connect(gateway, callback) }
         let host = NodeEnvironment(
             wallTime: { runtime.wallTime }, log: { _, _ in }, logEvent: { _ in },
             membershipChanged: { _ in })

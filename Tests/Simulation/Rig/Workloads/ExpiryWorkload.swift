@@ -46,6 +46,10 @@ final class ExpiryWorkload: Workload {
 
     private var now: UInt64 { rig.wallTime.milliseconds }
 
+    private func fullName(_ name: String) -> [UInt8] {
+        Array(world.fullName(name, in: tenant).utf8)
+    }
+
     func act(_ random: inout SeededRandom, _ journal: inout Journal) {
         let isQuiet = !world.isLoaded
         client.receive()
@@ -81,7 +85,7 @@ final class ExpiryWorkload: Workload {
         let worker = random.below(rig.rigWorkers.count)
         guard rig.isServing(worker / rig.options.workers) else { return }
         let lifetimeSeconds = 1 + random.below(Self.expirySecondsMax)
-        var message = AdminMessage(topic: Array("brief/news/\(random.below(Self.topics))".utf8))
+        var message = AdminMessage(topic: fullName("brief/news/\(random.below(Self.topics))"))
         message.qos = .atLeastOnce
         message.retain = random.chance(percent: 30)
         message.expirySeconds = UInt32(lifetimeSeconds)
@@ -120,7 +124,7 @@ final class ExpiryWorkload: Workload {
             return count == 0
         }
         for number in 0..<Self.topics {
-            let topic = Array("brief/news/\(number)".utf8)
+            let topic = fullName("brief/news/\(number)")
             let response = world.call { $0.retained(tenant, topic: topic, $1) }.response
             if response != .refused(.notFound) {
                 world.fail(
@@ -128,7 +132,7 @@ final class ExpiryWorkload: Workload {
             }
         }
         var list = AdminList(tenant: tenant)
-        list.pattern = Array(Self.filter.utf8)
+        list.pattern = fullName(Self.filter)
         guard let page = world.call({ $0.retainedTopics(list, $1) }).value else {
             return world.fail("listing retained messages failed")
         }

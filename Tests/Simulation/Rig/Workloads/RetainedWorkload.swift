@@ -93,7 +93,8 @@ final class RetainedWorkload: Workload {
     }
 
     private func useOtherEntrances(_ round: Round, _ random: inout SeededRandom) {
-        var message = AdminMessage(topic: Array(random.pick(round.topics).utf8))
+        let topic = world.fullName(random.pick(round.topics), in: tenant)
+        var message = AdminMessage(topic: Array(topic.utf8))
         message.payload = Array("api".utf8)
         message.qos = .atLeastOnce
         message.retain = true

@@ -110,15 +110,19 @@ final class FleetWorkload: Workload {
     }
 
     private func storeRules(deniesSecret: Bool) {
-        var lines = [
-            "default deny",
-            "allow publish #", "allow subscribe commands/#" + (login.map { " user=\($0)" } ?? ""),
+        var rules = [
+            TenantPolicy.Rule(isAllowing: true, action: "publish", filter: "#"),
+            .allow("commands/#", to: login),
         ]
         if deniesSecret {
-            lines.insert("deny subscribe \(Self.secretTopic)", at: 1)
-            lines.insert("deny publish \(FleetDevice.willTopic)", at: 1)
+            rules.insert(.deny(Self.secretTopic), at: 0)
+            rules.insert(
+                .init(isAllowing: false, action: "publish", filter: FleetDevice.willTopic), at: 0)
         }
-        world.store(StoredRules(tenant: tenant, text: lines.joined(separator: "\n")))
+        world.changeRules(of: tenant) {
+            $0.isDefaultAllow = false
+            $0.workloadRules = rules
+        }
     }
 
     // MARK: Checks

@@ -38,6 +38,8 @@ final class KeyedGroupWorkload: Workload {
         var subackCode: ReasonCode? { request.flatMap { client.responses[$0]?.first } }
     }
 
+    private static let filter = "keyed/+"
+    private static let subscription = "$share/keyed/" + filter
     /// Each of these keeps a topic together.
     private static let strategies: [GroupStrategy] = [.topic, .level(1), .single]
     /// With a higher `maxDeliveries`, poison would take too long to become a dead letter.
@@ -46,7 +48,7 @@ final class KeyedGroupWorkload: Workload {
     private let world: World
     private let sender: SteadyClient
     private var members: [Member] = []
-    private var record = StoredGroup("keyed", in: tenant, filter: "keyed/+")
+    private var record: StoredGroup
     private var order = ArrivalOrder()
     private var delivered: Set<String> = []
     /// When each payload was first processed.
@@ -62,6 +64,7 @@ final class KeyedGroupWorkload: Workload {
     init(_ world: World) {
         self.world = world
         sender = SteadyClient(world.rig, in: tenant, "gateway", .publisher, isStored: true)
+        record = StoredGroup("keyed", in: tenant, filter: world.fullName(Self.filter, in: tenant))
         record.keepsWithoutMembers = !world.scenario.has(.groupEndsWithMembers)
         record.deliveriesMax = hasKeys ? world.scenario[.maxDeliveries] : 0
         record.acknowledgementTimeout = .seconds(world.scenario[.ackTimeoutSeconds])
@@ -95,11 +98,9 @@ final class KeyedGroupWorkload: Workload {
     /// The other members must take the topic over.
     private func denyMember(for span: Int) {
         deniedTopic = members[0].held.last?.topic ?? "keyed/0"
-        world.store(
-            StoredRules(
-                tenant: tenant, text: "default allow\ndeny subscribe \(deniedTopic) user=member-0"))
+        world.changeRules(of: tenant) { $0.workloadRules = [.deny(deniedTopic, to: "member-0")] }
         world.wait(span)
-        world.store(StoredRules(tenant: tenant, text: "default allow"))
+        world.changeRules(of: tenant) { $0.workloadRules = [] }
     }
 
     var isSettled: Bool {
@@ -159,7 +160,7 @@ final class KeyedGroupWorkload: Workload {
 
     private func work(_ member: Member, _ random: inout SeededRandom) {
         if member.request == nil || member.subackCode?.isFailure == true {
-            member.request = member.client.subscribe([record.subscription], qos: .atLeastOnce)
+            member.request = member.client.subscribe([Self.subscription], qos: .atLeastOnce)
         } else if world.isLoaded, record.keepsWithoutMembers, random.below(400) == 0 {
             member.client.cut()
             member.connectsAt = world.now + random.below(3_000)
@@ -167,7 +168,7 @@ final class KeyedGroupWorkload: Workload {
             (member.returnsAt, member.request) = (nil, nil)
             if random.chance(percent: 50) { member.client.cut() }
         } else if mayUnsubscribe(member), random.below(100) == 0 {
-            _ = member.client.unsubscribe([record.subscription])
+            _ = member.client.unsubscribe([Self.subscription])
             member.returnsAt = world.now + random.below(3_000)
         } else if world.now >= max(member.acknowledgesAt, stallsUntil) {
             let batches = world.scenario.has(.batchMilliseconds) || !world.isLoaded
@@ -234,7 +235,7 @@ final class KeyedGroupWorkload: Workload {
         journal.recordAcknowledged(sender.actor)
         // For each topic, when the message or a later one was first processed.
         var passedAt: [Substring: Int] = [:]
-        for message in journal.acknowledged(record.filter).reversed() {
+        for message in journal.acknowledged(Self.filter).reversed() {
             let topic = message.payload.split(separator: " ")[1]
             let (own, later) = (processed[message.payload], passedAt[topic] ?? .max)
             let passed = min(own ?? .max, topic == deniedTopic ? .max : later)

@@ -109,10 +109,9 @@ final class SessionWorkload: Workload {
 
     /// The steady member of each group must take the topic over.
     func perform(_ action: Fault) {
-        world.store(
-            StoredRules(tenant: tenant, text: "default allow\ndeny subscribe t/0 user=member"))
+        world.changeRules(of: tenant) { $0.workloadRules = [.deny("t/0", to: "member")] }
         world.wait(action.length)
-        world.store(StoredRules(tenant: tenant, text: "default allow"))
+        world.changeRules(of: tenant) { $0.workloadRules = [] }
     }
 
     private var settledWrites: [String: Int] {
@@ -124,7 +123,11 @@ final class SessionWorkload: Workload {
         let wanted = Self.settings(of: scenario, extraLength: rig.steps / Self.settingInterval % 2)
         let store =
             scenario.has(.inMemory) ? rig.options.tenants : rig.configuration(of: node).tenants
-        try? store.update { table throws(SettingError) in try table.store(wanted, for: tenant) }
+        try? store.update { table throws(SettingError) in
+            var settings = table.storedOverrides(of: tenant) ?? TenantOverrides()
+            settings.merge(wanted)
+            try table.store(settings, for: tenant)
+        }
     }
 
     private func recordFaults(_ journal: inout Journal) {
@@ -179,8 +182,9 @@ final class SessionWorkload: Workload {
 
     /// A subscriber that connects now must get exactly the last retained message of each topic.
     func finish() {
+        let all = actors + (world.visitors[.sessions]?.actors ?? [])
         manager?.verify(
-            actors.map { ($0.client, $0.isStored) } + retainedCheckers.map { ($0.client, false) })
+            all.map { ($0.client, $0.isStored) } + retainedCheckers.map { ($0.client, false) })
         guard scenario.has(.retainedWrites) else { return }
         let last = RetainedChecker(rig, "last", start: 0)
         world.require("the last subscriber") {

@@ -99,7 +99,7 @@ final class SimulatedOperator {
             let topic = "t/\(random.below(3))"
             let payload = "operator-\(published) \(topic) 1 0"
             journal.recordSent(payload, topic: topic, qos: .atLeastOnce, step: step, connection: 1)
-            var message = AdminMessage(topic: Array(topic.utf8))
+            var message = AdminMessage(topic: Array(world.fullName(topic, in: tenant).utf8))
             message.qos = .atLeastOnce
             message.payload = Array(payload.utf8)
             post(

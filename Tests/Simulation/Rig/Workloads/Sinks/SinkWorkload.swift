@@ -40,8 +40,10 @@ final class SinkWorkload: Workload {
         }
     }
 
+    private var fullFilter: String { world.fullName(Self.filter, in: tenant) }
+
     func prepare() {
-        var stream = StoredStream("history", in: tenant, number: 1, topics: [Self.filter])
+        var stream = StoredStream("history", in: tenant, number: 1, topics: [fullFilter])
         stream.partitions = 1 + world.random.below(4)
         stream.bytes = stream.partitions << 20
         if readsStream || world.scenario.has(.addSinkStream) { world.put(stream) }
@@ -50,7 +52,7 @@ final class SinkWorkload: Workload {
 
     private func define() {
         var fields = [
-            #""topics": ["\#(Self.filter)"]"#, #""custom": {"name": "model"}"#,
+            #""topics": ["\#(fullFilter)"]"#, #""custom": {"name": "model"}"#,
             #""partitions": \#(world.scenario[.partitions])"#,
             #""batch": {"messages": \#(batchMessages)}"#,
         ]

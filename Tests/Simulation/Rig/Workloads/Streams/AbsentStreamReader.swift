@@ -62,7 +62,10 @@ final class AbsentStreamReader {
     }
 
     /// Counts its backlog as the API does, and lets it return. Nothing may be published any more.
-    func measure(_ states: [PartitionState?], query: (InboxQuery, SessionName) -> [UInt8]) {
+    func measure(
+        _ states: [PartitionState?], of fullFilter: String,
+        query: (InboxQuery, SessionName) -> [UInt8]
+    ) {
         let name = SessionName(tenant: record.tenant.bytes, clientID: Array(client.clientID.utf8))
         let counter = BacklogCounter(
             states, tenant: name.tenant, topics: record.topics.map { Array($0.utf8) }, now: .zero,
@@ -71,7 +74,7 @@ final class AbsentStreamReader {
         if let cursor = StoredReplay.decodeList(query(.replays(name), name))?.first?.cursor,
             let summary = SessionSummary.decode(query(.show(name), name))
         {
-            let unread = counter.count(from: cursor, filters: [Array(filter.utf8)]) {
+            let unread = counter.count(from: cursor, filters: [Array(fullFilter.utf8)]) {
                 StreamPage.decode(query(.streamRead($0), $0.partition))
             }
             backlog = unread?.messages.map { $0 + UInt64(summary.queuedMessages) }

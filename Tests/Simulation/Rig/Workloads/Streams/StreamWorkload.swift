@@ -14,7 +14,7 @@ final class StreamWorkload: Workload {
 
     private let world: World
     private let sender: SteadyClient
-    private var record = StoredStream("history", in: tenant, number: 1, topics: [filter])
+    private var record: StoredStream
     private let absentFilter: String
     private var readers: [SimulatedStreamReader] = []
     private var absent: AbsentStreamReader?
@@ -27,6 +27,8 @@ final class StreamWorkload: Workload {
         self.world = world
         sender = SteadyClient(world.rig, in: tenant, "gateway", .publisher, isStored: true)
         absentFilter = random.pick(["#", "+/1", "log/2"])
+        record = StoredStream(
+            "history", in: tenant, number: 1, topics: [world.fullName(Self.filter, in: tenant)])
         record.partitions = world.scenario[.partitions]
         record.keyLevel = record.partitions == 1 ? 0 : nil
         record.bytes = record.partitions << 20
@@ -97,7 +99,7 @@ final class StreamWorkload: Workload {
                 }
                 return payloads
             } ?? []
-        absent?.measure(states, query: query)
+        absent?.measure(states, of: world.fullName(absentFilter, in: tenant), query: query)
         world.require("the absent reader") { isSettled }
     }
 

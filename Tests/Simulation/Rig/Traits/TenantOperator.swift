@@ -1,0 +1,137 @@
+import Base
+import Inbox
+import NodeAPI
+import Policy
+import Queues
+
+/// Carries out an action that may concern any tenant with traits. Its methods are scripts.
+struct TenantOperator {
+    /// One attempt of a purge works for this long.
+    private static let purgeTime = Duration.seconds(5)
+    /// The user whom the actions on one user concern.
+    static let firstUser = Visitor.userPrefix + "0"
+
+    private let world: World
+    private let action: Fault
+    private let workload: WorkloadKind
+    private let visitors: Visitors?
+
+    init(_ action: Fault, in workload: WorkloadKind, _ world: World) {
+        (self.action, self.workload, self.world) = (action, workload, world)
+        visitors = world.visitors[workload]
+    }
+
+    private var tenant: TenantName { workload.tenant }
+    private var readers: [Visitor] { visitors?.readers ?? [] }
+
+    private func choose<Value>(_ values: [Value]) -> Value {
+        values[abs(action.amount) % values.count]
+    }
+
+    func run() {
+        switch action.kind {
+        case .changeMount: changeMount()
+        case .changeRule: changeRule()
+        case .ban: ban()
+        case .purgeQueue: purgeQueue()
+        case .deleteUser: delete(user: Self.firstUser)
+        case .deleteTenant: delete(user: nil)
+        default: break
+        }
+    }
+
+    /// The setting applies from a client's next connection on.
+    private func changeMount() {
+        world.changePolicy(of: tenant) { policy in
+            policy.visitorPrefix = choose(
+                ["", Trait.site, Visitors.otherSite].filter { $0 != policy.visitorPrefix })
+            let settings = TenantOverrides(["MountPoints": policy.mountPoints])
+            return world.store(StoredTenant(name: tenant, settings: settings))
+        }
+        world.wait(action.length)
+        reconnect(readers)
+        // An older cluster version leaves the filters of a persistent session where they are.
+        guard world.scenario[.version] < Setting.version.standard else { return }
+        visitors?.excuse(readers.filter(\.actor.isStored), until: .max)
+    }
+
+    private func changeRule() {
+        if world.scenario.traits(of: workload).contains(.callback), choose([true, false, false]) {
+            world.services.callback.denying.insert(tenant)
+            world.wait(action.length)
+            world.services.callback.denying.remove(tenant)
+            // A denied subscription delivers again after the next resume.
+            return reconnect(readers)
+        }
+        let everyone = Visitor.userPrefix + "*"
+        let (filter, user) = choose([
+            (Visitors.openTopic, Self.firstUser), ("site/+/+", everyone), ("#", Self.firstUser),
+            ("#", everyone),
+        ])
+        world.changeRules(of: tenant) { $0.visitorRules = [.deny(filter, to: user)] }
+        world.wait(action.length)
+        world.changeRules(of: tenant) { $0.visitorRules = [] }
+        visitors?.excuse(readers, until: world.now)
+    }
+
+    /// A ban excuses nothing. Persistent sessions keep their messages.
+    private func ban() {
+        let own = workload.bannedClientID.map(StoredBan.Target.client)
+        let targets = [own, visitors == nil ? nil : .user(Self.firstUser)].compactMap { $0 }
+        let record = StoredBan(tenant: tenant, target: choose(targets))
+        world.changePolicy(of: tenant) {
+            $0.bans.append(record.target)
+            return world.store(record)
+        }
+        world.wait(action.length)
+        world.changePolicy(of: tenant) { policy in
+            policy.bans.removeAll { $0 == record.target }
+            return world.store(nil as StoredBan?, at: record.key)
+        }
+    }
+
+    private func purgeQueue() {
+        let owners = readers.filter { $0.kind == .storedReader }
+        for owner in owners {
+            var query = WithdrawalQuery(
+                tenant: tenant.bytes, filter: Array("#".utf8),
+                clientID: Array(owner.client.clientID.utf8), before: world.rig.wallTime)
+            world.retry("the purge of a queue") {
+                let result = world.call { [query] in $0.withdraw(query, isDryRun: false, $1) }
+                guard let page = result.value else { return false }
+                if let next = page.next { query.position = next }
+                return page.next == nil
+            }
+        }
+        visitors?.excuse(owners, until: world.now)
+    }
+
+    /// Without a user, it deletes the tenant. The clients come back, as new ones of the same names.
+    private func delete(user: String?) {
+        let purge = StoredPurge(tenant: tenant, user: user)
+        let ended = readers.filter { user == nil || $0.client.user == user }
+        for reader in ended { reader.actor.mayLoseSession = true }
+        if user == nil { visitors?.actors.last?.mayLoseSession = true }
+        world.purge(purge) { revision in
+            world.retry("the end of a purge") {
+                let result = world.operate {
+                    var run = PurgeRun(purge, revision: revision, $0, time: Self.purgeTime)
+                    return run.complete()
+                }
+                return (try? result.get()) == true
+            }
+        }
+        reconnect(ended)
+    }
+
+    /// Excuses what was sent before these have their subscriptions on a new connection.
+    private func reconnect(_ readers: [Visitor]) {
+        for reader in readers { reader.actor.cut() }
+        for reader in readers {
+            world.require("\(reader.client.clientID) to return", within: 4 * World.patience) {
+                reader.actor.isSettled
+            }
+        }
+        visitors?.excuse(readers, until: world.now)
+    }
+}
