@@ -121,6 +121,14 @@ final class SimulatedActor {
         client.cut()
     }
 
+    /// Drops the connection and what it knows of its session, and subscribes again. If it has missed
+    /// the CONNACK of a new session, the next one has Session Present.
+    func forgetSession() {
+        cut()
+        client.forgetSession()
+        subscribedSince = nil
+    }
+
     private func abandon() {
         guard let link = client.link else { return }
         abandoned.append(Abandoned(link: link, restartCount: rig.restartCount(of: link.worker)))

@@ -117,8 +117,12 @@ final class ReasonChecker {
             world.isAffected(by: kind, in: workload, since: world.now)
         }
         let client = refusal.client
-        guard code == .notAuthorized, client.tenant == workload.tenant else { return false }
-        if follows(.deleteTenant) { return true }
+        guard client.tenant == workload.tenant else { return false }
+        // A publisher may release a QoS 2 message of its deleted session in the next one.
+        if follows(.deleteTenant), code == .notAuthorized || code == .packetIdentifierNotFound {
+            return true
+        }
+        guard code == .notAuthorized else { return false }
         guard client.user.hasPrefix(Visitor.userPrefix) else {
             return client.clientID == workload.bannedClientID && follows(.ban)
         }

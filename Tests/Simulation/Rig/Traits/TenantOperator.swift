@@ -110,8 +110,8 @@ struct TenantOperator {
     private func delete(user: String?) {
         let purge = StoredPurge(tenant: tenant, user: user)
         let ended = readers.filter { user == nil || $0.client.user == user }
-        for reader in ended { reader.actor.mayLoseSession = true }
-        if user == nil { visitors?.actors.last?.mayLoseSession = true }
+        let actors = user == nil ? visitors?.actors ?? [] : ended.map(\.actor)
+        for actor in actors { actor.mayLoseSession = true }
         world.purge(purge) { revision in
             world.retry("the end of a purge") {
                 let result = world.operate {
@@ -121,6 +121,7 @@ struct TenantOperator {
                 return (try? result.get()) == true
             }
         }
+        for actor in actors { actor.forgetSession() }
         reconnect(ended)
     }
 
