@@ -223,7 +223,8 @@ final class ReasonChecker {
                 || hasClean && follows(.ban) || follows(.deleteUser, .deleteTenant)
         case .noPubPermission: return follows(.ban, .deleteTenant)
         case .willSuppressed: return follows(.deleteTenant)
-        case .offlineQoS0: return readers.contains(where: \.actor.isStored)
+        case .offlineQoS0:
+            return traits.contains(.cleanMembers) || readers.contains(where: \.actor.isStored)
         case .oversize: return visitorsHave(.smallPackets)
         case .expired: return visitorsHave(.expiring)
         case .resourceExhausted: return hasClean && traits.contains(.fanOutQuota)
