@@ -18,6 +18,11 @@ struct TenantPolicy {
             Rule(isAllowing: true, action: "subscribe", filter: filter, user: user)
         }
 
+        func concernsReading(_ topic: String, user name: String) -> Bool {
+            action == "subscribe" && user.map { TenantPolicy.matches($0, name) } != false
+                && Journal.matches(filter, topic)
+        }
+
         var text: String {
             "\(isAllowing ? "allow" : "deny") \(action) \(filter)"
                 + (user.map { " user=\($0)" } ?? "")
@@ -73,10 +78,7 @@ struct TenantPolicy {
     }
 
     func allowsReading(_ topic: String, user: String) -> Bool {
-        rules.first { rule in
-            rule.action == "subscribe" && rule.user.map { Self.matches($0, user) } != false
-                && Journal.matches(rule.filter, topic)
-        }?.isAllowing ?? isDefaultAllow
+        rules.first { $0.concernsReading(topic, user: user) }?.isAllowing ?? isDefaultAllow
     }
 
     /// Whether the client may not be connected.

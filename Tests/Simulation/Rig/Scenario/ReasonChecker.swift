@@ -85,11 +85,11 @@ final class ReasonChecker {
         let workload = WorkloadKind(of: refusal.client.tenant)
         let isDisturbed = world.isDisturbed(since: world.now)
         let limitsQueues = limitsQueues(of: workload, since: world.now)
+        if let workload, traitsExplain(refusal, in: workload) { return true }
         // A DISCONNECT cannot be sent in the middle of a download.
         guard let code = refusal.code else {
             return isDisturbed || refusal.client.slowLink != nil && limitsQueues
         }
-        if let workload, traitsExplain(refusal, code, in: workload) { return true }
         if isDisturbed, Self.unavailable.contains(code) { return true }
         // A shortage of memory may refuse those who cause it, before the acknowledgement.
         let lacksMemory = workload == .fleet && scenario.has(.memoryMiB)
@@ -110,13 +110,15 @@ final class ReasonChecker {
         }
     }
 
-    private func traitsExplain(_ refusal: Refusal, _ code: ReasonCode, in workload: WorkloadKind)
+    private func traitsExplain(_ refusal: Refusal, in workload: WorkloadKind)
         -> Bool
     {
         func follows(_ kind: Fault.Kind) -> Bool {
             world.isAffected(by: kind, in: workload, since: world.now)
         }
         let client = refusal.client
+        // MQTT 3.x has no DISCONNECT from the server.
+        let code = refusal.code ?? (client.version == .v5 ? nil : .notAuthorized)
         guard client.tenant == workload.tenant else { return false }
         // A publisher may release a QoS 2 message of its deleted session in the next one.
         if follows(.deleteTenant), code == .notAuthorized || code == .packetIdentifierNotFound {

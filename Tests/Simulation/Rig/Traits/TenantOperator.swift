@@ -68,10 +68,11 @@ struct TenantOperator {
             (Visitors.openTopic, Self.firstUser), ("site/+/+", everyone), ("#", Self.firstUser),
             ("#", everyone),
         ])
-        world.changeRules(of: tenant) { $0.visitorRules = [.deny(filter, to: user)] }
+        let rule = TenantPolicy.Rule.deny(filter, to: user)
+        world.changeRules(of: tenant) { $0.visitorRules = [rule] }
         world.wait(action.length)
         world.changeRules(of: tenant) { $0.visitorRules = [] }
-        visitors?.excuse(readers, until: world.now)
+        visitors?.excuse(deniedBy: rule, until: world.now)
     }
 
     /// A ban excuses nothing. Persistent sessions keep their messages.

@@ -19,6 +19,9 @@ final class Visitors: Workload {
     /// Large enough to be sent by reference, and too large to go directly.
     private static let largeBytes = 20_000
     private static let intervalMax = 50
+    /// During a change of the policy, the writer publishes in every step for up to this long. A
+    /// message then meets the one turn in which a worker has not yet applied the change to a session.
+    private static let burstTime = 60
 
     let readers: [Visitor]
     private let world: World
@@ -26,12 +29,16 @@ final class Visitors: Workload {
     private let traits: Set<Trait>
     private let writer: SteadyClient
     private var due = 0
+    /// Nil unless the policy is changing.
+    private var burstEnd: Int?
     /// The topics that the writer has yet to publish to after the load.
     private var lastTopics: [String] = []
     /// The payloads that may expire, or be too large.
     private var fragile: Set<String> = []
     /// For each client ID, until when an action may have cost it messages.
     private var excusedUntil: [String: Int] = [:]
+    /// The rules that have been lifted, and when.
+    private var denials: [(rule: TenantPolicy.Rule, end: Int)] = []
 
     /// Nil if the workload's traits add no visitors.
     init?(_ world: World, in workload: WorkloadKind) {
@@ -59,6 +66,8 @@ final class Visitors: Workload {
         }
     }
 
+    func excuse(deniedBy rule: TenantPolicy.Rule, until time: Int) { denials.append((rule, time)) }
+
     func prepare() {
         guard traits.contains(.replays) else { return }
         var stream = StoredStream(
@@ -74,11 +83,16 @@ final class Visitors: Workload {
             reader.act(&random, &journal)
         }
         writer.act(&random, &journal)
+        if world.policies[workload.tenant]?.isChanging == true {
+            burstEnd = burstEnd ?? world.now + Self.burstTime
+        } else {
+            burstEnd = nil
+        }
         guard writer.canPublish else { return }
         (writer.actor.padding, writer.actor.expirySeconds) = (0, nil)
         if let topic = lastTopics.popLast() {
             writer.actor.publish(topic, .atLeastOnce, world.now, &journal)
-        } else if world.isLoaded, world.now >= due {
+        } else if world.isLoaded, world.now >= due || world.now < burstEnd ?? 0 {
             due = world.now + random.below(Self.intervalMax)
             publish(&random, &journal)
         }
@@ -131,7 +145,11 @@ final class Visitors: Workload {
             let topic = String(message.payload.split(separator: " ")[1])
             guard receivers.allSatisfy({ policy.delivers(topic, toUser: $0.client.user) })
             else { continue }
-            let isExcused = receivers.contains { mayMiss(message, $0) }
+            // A member that may not read a QoS 1 message must pass it on.
+            let denied = receivers.count { mayBeDenied(message, on: topic, to: $0) }
+            let isExcused =
+                denied >= (message.qos == .atLeastOnce ? receivers.count : 1)
+                || receivers.contains { mayMiss(message, $0) }
             if !isExcused { owed.insert(message.payload) }
             journal.expectDelivery(
                 received.contains(message.payload), isExcused: isExcused,
@@ -143,6 +161,12 @@ final class Visitors: Workload {
         where !message.isRetained && owed.remove(message.payload) != nil {
             guard let later = order.record(message.payload, journal) else { continue }
             journal.fail("\(receivers[0].kind) received \(message.payload) after \(later)")
+        }
+    }
+
+    private func mayBeDenied(_ message: SentMessage, on topic: String, to reader: Visitor) -> Bool {
+        denials.contains {
+            message.step <= $0.end && $0.rule.concernsReading(topic, user: reader.client.user)
         }
     }
 
