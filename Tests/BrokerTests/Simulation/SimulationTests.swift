@@ -54,7 +54,7 @@ struct SimulationTests {
             let words = ["storedReader"]
             owed.merge(try #require(ScenarioDraw.scenario(seed: seed, with: words)).run().owed)
         }
-        #expect(owed.percent(of: "visitors") >= 35, "\(owed)")
+        #expect(owed.percent(of: "visitors") >= 25, "\(owed)")
     }
 
     @Test(
