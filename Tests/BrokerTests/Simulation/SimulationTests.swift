@@ -145,10 +145,11 @@ struct SimulationTests {
                 purgeQueue at=2 tenant=direct
                 """)
         let smallest = scenario.shrunk { $0.description.contains("purgeQueue") }
-        #expect(
-            smallest.description
-                == "seed 0\nworkloads direct\ntraits direct storedReader\npurgeQueue at=2 tenant=direct"
-        )
+        let lines = [
+            "seed 0", "workloads direct", "traits direct storedReader",
+            "purgeQueue at=2 tenant=direct",
+        ]
+        #expect(smallest.description == lines.joined(separator: "\n"))
     }
 
     @Test("the digest tells runs apart that differ in one payload byte")

@@ -21,8 +21,8 @@ struct SimulateCommand {
 
     static let usage = """
         simulate [WORD...] [SEED [COUNT]]  Draws and runs scenarios; by default 20 from seed 1.
-                                           Each has every WORD: single, cluster, traits, or the name of
-                                           a setting, workload, trait or fault.
+                                           Each has every WORD: single, cluster, traits, or the
+                                           name of a setting, workload, trait or fault.
         simulate FILE.scenario...          Runs stored scenarios; - is standard input.
         simulate rebalance SEED [COUNT]    Runs the simulation of rebalancing.
 

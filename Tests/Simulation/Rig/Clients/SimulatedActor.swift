@@ -121,8 +121,8 @@ final class SimulatedActor {
         client.cut()
     }
 
-    /// Drops the connection and what it knows of its session, and subscribes again. If it has missed
-    /// the CONNACK of a new session, the next one has Session Present.
+    /// Drops the connection and what it knows of its session, and subscribes again. If it has
+    /// missed the CONNACK of a new session, the next one has Session Present.
     func forgetSession() {
         cut()
         client.forgetSession()

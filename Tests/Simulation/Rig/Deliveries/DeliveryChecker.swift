@@ -1,11 +1,11 @@
 import MQTT
 import Policy
 
-/// Watches every PUBLISH that any client receives, and fails the run if the client must not have it.
+/// Watches every PUBLISH that any client receives, and fails the run at one that is not allowed.
 ///
 /// | The broker must not write a message | It knows that from |
 /// |---|---|
-/// | outside the connection's mount point, or with another topic | `PolicyHistory`, the publishers |
+/// | outside the client's mount point, or with another topic | `PolicyHistory`, the publishers |
 /// | that a rule denies, or to a client that is banned or being deleted | `PolicyHistory` |
 /// | that is older than the deletion of its tenant | `PolicyHistory`, the publishers |
 /// | before the callback has allowed a subscription on that connection | `ModelCallback` |

@@ -45,7 +45,7 @@ final class ScenarioRun {
     private let reasons: ReasonChecker
     private let deliveries: DeliveryChecker
     private let slots: [Slot]
-    /// The workloads whose tenant an operator has deleted. Their clients go on, and are owed nothing.
+    /// The workloads whose tenant was deleted. Their clients go on, and are owed nothing.
     private var deleted: Set<WorkloadKind> = []
     /// The actions on tenants that have begun under load.
     private var loadedActions: Set<Fault.Kind> = []

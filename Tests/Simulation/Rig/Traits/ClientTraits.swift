@@ -1,5 +1,5 @@
-/// What the traits of its tenant change about a `RigClient`. The client's owner sees the same topics
-/// with and without them.
+/// What the traits of its tenant change about a `RigClient`. The client's owner sees the same
+/// topics with and without them.
 struct ClientTraits {
     enum Role {
         case publisher, subscriber

@@ -51,7 +51,7 @@ extension SimulatedScenario {
 
     // MARK: Drawing
 
-    /// Uses a random stream of its own, so that traits leave the rest of a seed's scenario as it is.
+    /// Uses a random stream of its own, so that traits change nothing else in a scenario.
     mutating func drawTraits() {
         var random = self.random(for: "traits")
         guard random.chance(percent: Self.traitPercent) else { return }

@@ -20,7 +20,7 @@ final class Visitors: Workload {
     private static let largeBytes = 20_000
     private static let intervalMax = 50
     /// During a change of the policy, the writer publishes in every step for up to this long. A
-    /// message then meets the one turn in which a worker has not yet applied the change to a session.
+    /// message then meets the one turn in which a worker has not yet applied the change.
     private static let burstTime = 60
 
     let readers: [Visitor]
