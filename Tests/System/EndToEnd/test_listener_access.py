@@ -111,6 +111,13 @@ class ReloadTests(ListenerTest):
             self.assertEqual([client.publish(topic) for topic in ("file", "old", "new")], [NOT_AUTHORIZED] * 3)
             self.assertLess(client.publish("other"), 0x80)
 
+    def test_a_renamed_listener_keeps_its_mount_point(self):
+        self.start({"public": self.plain}, tenantDefaults={"MountPoints": "guest/ listener=public"})
+        response = self.reload({"outer": self.plain}, tenantDefaults={"MountPoints": "guest/ listener=outer"})
+        self.assertEqual(response.status, 200)
+        self.assertLess(self.connect("ann").publish("door", "open", retain=True), 0x80)
+        self.assertEqual([item["topic"] for item in self.node.api("GET", "/retained").json["items"]], ["guest/door"])
+
     def test_the_denials_of_a_moved_listener_can_grow(self):
         self.start({"public": self.plain}, "deny publish a listener=public\ndeny publish b listener=public")
         moved = {"public": self.plain | {"address": "127.0.0.1:0"}}

@@ -11,9 +11,11 @@ extension ConnectionHandler {
         let text = services.tenants[session.pointee.tenant].pointee.settings.mountPoints
         guard !text.isEmpty else { return true }
         let client = accessChecker.identity(principal, session)
-        guard let rule = MountRule.list(text)?.first(where: { $0.applies(to: client) }) else {
-            return true
-        }
+        // A listener that a reload has renamed keeps its old name until a restart. An entry may
+        // have either name, because stored settings do not change together with the configuration.
+        let renamed = services.port.accessInspector?.listenerRenames.applied(to: client) ?? client
+        let rule = MountRule.list(text)?.first { $0.applies(to: client) || $0.applies(to: renamed) }
+        guard let rule else { return true }
         guard let mountPoint = rule.mountPoint(of: client) else {
             let reason =
                 "the client ID or user of its mount point is empty, or has /, +, # or a leading $"
