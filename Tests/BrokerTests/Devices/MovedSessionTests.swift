@@ -163,14 +163,16 @@ struct MovedSessionTests {
         #expect(fleet.backend.received.map(\.topic) == ["a/reading"])
     }
 
-    @Test("before version 10, the connection is confined and the filters wait for the upgrade")
-    func version9() throws {
-        let fleet = try Fleet("a/", version: .purges)
+    @Test(
+        "before version 10, the connection is confined and the filters wait for the upgrade",
+        arguments: [("a/", "b/"), ("", "b/"), ("a/", "a/b/")])
+    func version9(old: String, new: String) throws {
+        let fleet = try Fleet(old, version: .purges)
         _ = fleet.stage.subscribe(fleet.device, "cmd")
-        try fleet.reconnect("b/")
+        try fleet.reconnect(new)
         _ = fleet.stage.subscribe(fleet.device, "status")
-        fleet.publish("a/cmd", "b/cmd", "b/status")
-        #expect(fleet.received() == ["status=b/status"])
+        fleet.publish(old + "cmd", new + "cmd", new + "status")
+        #expect(fleet.received() == ["status=\(new)status"])
         fleet.leave()
         let rig = fleet.stage.rig
         rig.kill(0, losesPower: false)
@@ -180,8 +182,8 @@ struct MovedSessionTests {
         #expect(
             rig.run(40_000) { host().isReady && host().nodeRegistry.activeVersion == .confinement })
         fleet.stage.connect(fleet.backend, user: "backend")
-        try fleet.reconnect("b/")
-        fleet.publish("a/cmd", "b/cmd", "b/status")
-        #expect(fleet.received() == ["cmd=b/cmd", "status=b/status"])
+        try fleet.reconnect(new)
+        fleet.publish(old + "cmd", new + "cmd", new + "status")
+        #expect(fleet.received() == ["cmd=\(new)cmd", "status=\(new)status"])
     }
 }

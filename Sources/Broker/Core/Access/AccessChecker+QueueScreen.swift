@@ -39,13 +39,12 @@ extension AccessChecker {
     }
 
     /// See `AttachCommand.login`.
-    func sessionLogin(_ session: SessionHandle) -> [UInt8] {
-        sessionLogin(session, mountPoint: services.sessions.mounts[session]?.prefix)
-    }
-
-    func sessionLogin(_ session: SessionHandle, mountPoint: [UInt8]?) -> [UInt8] {
-        StoredLogin.encode(
+    /// `storedPrefix` is that of the session's filters, if the connection has another.
+    func sessionLogin(_ session: SessionHandle, storedPrefix: [UInt8]? = nil) -> [UInt8] {
+        let prefix = storedPrefix ?? services.sessions.mounts[session]?.prefix
+        return StoredLogin.encode(
             SessionLogin.encode(identity(session), ruleFile: queueScreen.ruleFile ?? 0),
-            mountPoint: mountPoint)
+            mountPoint: prefix?.isEmpty == false ? prefix : nil,
+            hasOtherMountPoint: storedPrefix != nil)
     }
 }

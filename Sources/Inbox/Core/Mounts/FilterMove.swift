@@ -14,6 +14,8 @@ struct FilterMove {
     /// new prefix unless they have it already.
     let old: [UInt8]?
     let new: [UInt8]
+    /// See `StoredLogin.hadOtherMountPoint`. Filters may then have the new prefix already.
+    let hadOtherMountPoint: Bool
 
     var changesPrefix: Bool { old ?? [] != new }
 
@@ -49,8 +51,11 @@ struct FilterMove {
             separator: UInt8(ascii: "/"), maxSplits: count, omittingEmptySubsequences: false)
         guard levels.count == count + 1 else { return nil }
         let inner = Array(levels[count])
-        let isMoved = old.map { MountPoint($0).contains(inner) } ?? !MountPoint(new).contains(inner)
-        guard isMoved else { return nil }
+        // A filter with a longer new prefix also lies below the old one.
+        let mayHaveNew = old.map { hadOtherMountPoint && $0.count < new.count } ?? true
+        guard old.map({ MountPoint($0).contains(inner) }) != false,
+            !mayHaveNew || !MountPoint(new).contains(inner)
+        else { return nil }
         let result = Array(filter.dropLast(inner.count)) + new + inner.dropFirst(old?.count ?? 0)
         return result.count <= UInt16.max ? result : nil
     }

@@ -42,7 +42,9 @@ extension InboxMachine {
         _ output: MachineOutput
     ) -> Bool {
         guard version.movesMountPoints else { return true }
-        let move = FilterMove(old: mountPoint(of: index), new: command.mountPoint)
+        let move = FilterMove(
+            old: mountPoint(of: index), new: command.mountPoint,
+            hadOtherMountPoint: StoredLogin(sessions[index].pointee.bytes.login).hadOtherMountPoint)
         guard !move.changesPrefix || sessions[index].pointee.hasRoomForIntent else { return false }
         if move.changesPrefix, belongs(index, to: command.principal) {
             // The replays of lost nodes must be known under their old filters.

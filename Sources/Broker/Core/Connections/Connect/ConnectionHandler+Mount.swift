@@ -39,6 +39,6 @@ extension ConnectionHandler {
             stored != services.sessions.mounts[session]?.prefix ?? []
         else { return accessChecker.sessionLogin(session) }
         services.coldState(session).handshake.hasOtherMountPoint = true
-        return accessChecker.sessionLogin(session, mountPoint: stored.isEmpty ? nil : stored)
+        return accessChecker.sessionLogin(session, storedPrefix: stored)
     }
 }
