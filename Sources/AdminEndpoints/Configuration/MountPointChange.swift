@@ -1,6 +1,7 @@
 import APIModel
 import Admin
 import Base
+import Inbox
 import MQTT
 import NodeAPI
 import Policy
@@ -62,10 +63,32 @@ struct MountPointChange {
         if certain.withMessages + possible.withMessages > 0 {
             warnings.append("a session that moves gets no queued message outside its new prefix")
         }
+        if certain.sessions + possible.sessions > 0, await mayHaveGroupBacklogs(client) {
+            warnings.append(
+                "a shared group that is not declared drops its queued messages an hour after its "
+                    + "last member has moved")
+        }
         if !isComplete {
             warnings.append("not all persistent sessions were counted in time, so more may move")
         }
         return warnings
+    }
+
+    /// True also if a range has failed, or `DataLimits.bulkTime` has passed.
+    private func mayHaveGroupBacklogs(_ client: AdminClient) async -> Bool {
+        let end = client.limit(DataLimits.bulkTime)
+        let limited = client.limited(to: end - Instant.current)
+        var list = AdminList(tenant: tenant)
+        list.limit = AdminLimits.pageMax
+        while Instant.current < end {
+            let result = await limited.result { [list] in $0.groups(list, $1) }
+            guard let (groups, cursor) = try? result.get(),
+                groups.allSatisfy({ $0.queuedMessages == 0 })
+            else { return true }
+            if cursor.isEmpty { return false }
+            list.cursor = cursor
+        }
+        return true
     }
 
     /// Whether the session moves, for each listener that its client may use. A list of sessions

@@ -131,6 +131,19 @@ struct MovedSessionTests {
         #expect(fleet.received().isEmpty)
     }
 
+    @Test(
+        "a group keeps its backlog while its only member is away", arguments: ["$share", "$oshare"])
+    func onlyMember(share: String) throws {
+        let fleet = try Fleet("a/")
+        _ = fleet.stage.subscribe(fleet.device, share + "/g/#")
+        fleet.leave()
+        fleet.publish("a/1", "a/2")
+        try fleet.reconnect("b/")
+        #expect(fleet.received().isEmpty)
+        try fleet.reconnect("a/")
+        #expect(fleet.received() == ["1=a/1", "2=a/2"])
+    }
+
     @Test("its will and its automatic subscriptions have the new prefix")
     func willAndAutomaticSubscriptions() throws {
         let settings = ["AutoSubscribe": "config qos=1"]

@@ -27,6 +27,8 @@ package enum GroupMemberName {
         writer.append(clientID)
         return writer.array
     }
+
+    static func isStored(_ name: [UInt8]) -> Bool { name.first == 1 }
 }
 
 /// Adds a session to a shared group. The first member creates the group's inbox.

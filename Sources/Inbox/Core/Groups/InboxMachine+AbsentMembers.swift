@@ -59,8 +59,13 @@ extension InboxMachine {
     /// Keeps the backlog of an undeclared group for its next member, if `member` is the last one.
     /// The group has no route meanwhile. Call it before the member is removed.
     func awaitSuccessor(of member: [UInt8], in index: Int32) {
+        // A persistent member that moves has its backlog of an ordered group in its own queue, and
+        // returns it afterwards.
+        let mayReturnBacklog =
+            version.movesMountPoints && GroupMemberName.isStored(member)
+            && InboxKeys.isOrderedGroup(name(index).clientID)
         guard version.keepsLeasesOfLeavers, sessions[index].pointee.declaration == nil,
-            extras(index).group.members == [member], backlog(index).messages > 0
+            extras(index).group.members == [member], backlog(index).messages > 0 || mayReturnBacklog
         else { return }
         sessions[index].pointee.expirySeconds = InboxLimits.groupAbsenceSeconds
         startExpiryInterval(index)

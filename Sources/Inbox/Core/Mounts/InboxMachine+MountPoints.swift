@@ -1,4 +1,5 @@
 import Base
+import MQTT
 import RangeAPI
 
 /// Moves a resumed session to the mount point of its new connection, so that a client that relies
@@ -83,9 +84,13 @@ extension InboxMachine {
             _ = addIntent(index, isAddition: true, subscription, carrier: .move, output)
         }
         let kept = Set(after.map { ByteKey($0.filter) })
-        for old in before where !kept.contains(ByteKey(old.filter)) {
+        for var old in before where !kept.contains(ByteKey(old.filter)) {
             deleteSubscription(index, old.filter, output)
             rememberGroup(of: old.filter, index, output)
+            // The client has not unsubscribed, and may return, so the group must keep its backlog.
+            if TopicPrefix(of: old.filter)?.isShared == true {
+                old.options |= StoredSubscription.movedMark
+            }
             _ = addIntent(index, isAddition: false, old, carrier: .move, output)
         }
         emitIntents(index, from: 0, output)

@@ -23,7 +23,8 @@ extension SubscriptionHandler {
         for intent in message.intents {
             let route = storedRoute(
                 message.session, intent.incarnation, intent.subscription.filter,
-                intent.subscription.options, intent.subscription.subscriptionID)
+                intent.subscription.options & ~StoredSubscription.movedMark,
+                intent.subscription.subscriptionID)
             let tenant = message.session.tenant.withRawSpan { TenantName(bytes: $0) }
             let isExclusive =
                 intent.isAddition && route.group != nil
@@ -55,7 +56,9 @@ extension SubscriptionHandler {
         else { return }
         let group = shared.inbox(session.tenant)
         let member = GroupMemberName.stored(session.clientID, incarnation: intent.incarnation)
-        var command = InboxCommand.groupLeave(GroupLeaveCommand(group: group, member: member))
+        let hasMoved = intent.subscription.options & StoredSubscription.movedMark != 0
+        var command = InboxCommand.groupLeave(
+            GroupLeaveCommand(group: group, member: member, expectsMember: hasMoved))
         if intent.isAddition, intent.subscription.options != StoredSubscription.endedMark {
             guard let name = session.tenant.withRawSpan({ TenantName(bytes: $0) }),
                 let tenant = services.tenants.register(name)
