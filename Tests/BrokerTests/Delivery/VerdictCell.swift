@@ -243,9 +243,7 @@ struct VerdictCell {
             way.isStream ? .unsubscribed : way.prefix.isEmpty ? .subscriber : .groupMember
         var check = DeliveryCheck(
             role, name, topic: Array(topic.utf8), qos: way.qos, payloadBytes: payloadBytes)
-        let session = admin.sessions(AdminList(tenant: .standard)).first {
-            $0.clientID == name.clientID
-        }
+        let session: AdminSession? = admin.fetch { $0.session(name, $1) }
         check.token = try #require(session?.owner?.token)
         guard case .diagnostic(let response)? = admin.ask(.diagnostic(.check(check))),
             case .findings(let found) = response.outcome

@@ -17,15 +17,18 @@ struct VerdictTests {
         if reason.delays(way) { #expect(cell.probeCount == 0, "it must wait") }
         cell.release()
         let drop = reason.drop(on: way)
+        // These two also stop the other reader of the copies.
+        let readers = way.path == .copied && (reason == .expiry || reason == .fanOutLimit) ? 2 : 1
         #expect(cell.probeCount == (reason.stops(way) ? 0 : cell.publishedCount))
         #expect(cell.reader.complaints == [])
         // The flood that slows the reader is dropped too.
         for counted in DropReason.allCases where reason != .slowReader && reason != .revokedLogin {
             #expect(
-                cell.stage.drops(counted) == (counted == drop ? cell.publishedCount : 0),
+                cell.stage.drops(counted) == (counted == drop ? readers * cell.publishedCount : 0),
                 "\(counted)")
         }
-        if way.path == .direct, reason.stops(way), reason != .revokedLogin {
+        // A message that has expired already is not sent directly.
+        if way.path == .direct, reason.stops(way), reason != .revokedLogin, reason != .expiry {
             #expect(cell.total(.handedBackRefused) == 1)
         }
     }
@@ -49,7 +52,9 @@ struct VerdictTests {
 extension VerdictCell.Reason {
     fileprivate func stops(_ way: VerdictCell.Way) -> Bool {
         switch self {
-        case .none, .exactSize, .window, .review: false
+        case .none, .exactSize, .window: false
+        // A member counts as offline during its review, and its group does not queue QoS 0.
+        case .review: way.isPersistent && !way.prefix.isEmpty && way.qos == .atMostOnce
         case .rule, .mountPoint, .revokedLogin, .expiry, .size: true
         case .prefixRule: !way.prefix.isEmpty
         // Persistent sessions have a limit of their own, and a stream is paced by its reader.
@@ -69,10 +74,11 @@ extension VerdictCell.Reason {
         guard stops(way) else { return nil }
         switch self {
         case .rule, .prefixRule, .mountPoint: return way.isStream ? nil : .noSubPermission
-        case .expiry: return way.isStream || way.path == .retained ? nil : .expired
+        case .expiry: return way.path == .retained ? nil : .expired
+        case .review: return .offlineQoS0
         case .size: return .oversize
         case .fanOutLimit: return .resourceExhausted
-        case .none, .exactSize, .window, .review, .revokedLogin, .slowReader: return nil
+        case .none, .exactSize, .window, .revokedLogin, .slowReader: return nil
         }
     }
 }

@@ -65,11 +65,7 @@ extension InboxMachine {
                     subscription: StoredSubscription(&row),
                     carrier: IntentCarrier(&row), emittedAt: 0))
             addWork(index)
-        case .inbound:
-            var inbound = SessionExtras.Inbound(packetID: suffix.u16(), sequence: row.u64())
-            if row.remaining > 0 { inbound.refusal = .init(rawValue: row.u8()) ?? .never }
-            if row.remaining > 0 { inbound.fingerprint = .init(rawValue: row.u32()) }
-            extras(index).inbound.append(inbound)
+        case .inbound: loadInbound(index, packetID: suffix.u16(), &row)
         case .source:
             let (identity, origin) = (suffix.u64(), suffix.u64())
             let (highest, usedAt) = (row.u64(), row.u64())
@@ -108,6 +104,13 @@ extension InboxMachine {
             }
             extras.idempotency.insert(mark, at: at ?? extras.idempotency.count)
         }
+    }
+
+    private func loadInbound(_ index: Int32, packetID: UInt16, _ row: inout FieldReader) {
+        var inbound = SessionExtras.Inbound(packetID: packetID, sequence: row.u64())
+        if row.remaining > 0 { inbound.refusal = .init(rawValue: row.u8()) ?? .never }
+        if row.remaining > 0 { inbound.fingerprint = .init(rawValue: row.u32()) }
+        extras(index).inbound.append(inbound)
     }
 
     private func loadMeta(_ index: Int32, _ row: inout FieldReader) {

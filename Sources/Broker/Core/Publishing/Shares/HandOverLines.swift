@@ -34,7 +34,8 @@ final class HandOverLines {
         let deadline: Instant
         /// The ended members whose backlogs may not have moved.
         var awaited: [Member] = []
-        /// The messages that those members have refused are older than all that came from publishers.
+        /// The messages that those members have refused are older than all that came from
+        /// publishers.
         var refused: [Held] = []
         var later: [Held] = []
         /// The line holds no further message, but remembers that it has waited.

@@ -3,8 +3,8 @@ import KV
 
 /// Lets the readers of a large stored message share one copy, although each reads it by itself.
 ///
-/// Owned by one worker. It holds a reference to at most `countMax` records, and `removeUnused` drops those
-/// that nobody else holds.
+/// Owned by one worker. It holds a reference to at most `countMax` records, and `removeUnused`
+/// drops those that nobody else holds.
 struct SharedRecords: ~Copyable {
     /// Bounds the table that `removeUnused` scans. Further records are not shared.
     private static var countMax: Int { 8_192 }
