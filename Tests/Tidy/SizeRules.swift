@@ -47,7 +47,8 @@ enum FunctionScanner {
         "public", "package", "internal", "fileprivate", "private", "static", "final", "mutating",
         "nonmutating", "override", "convenience", "required", "borrowing", "consuming", "class",
         "nonisolated", "isolated", "prefix", "postfix", "indirect", "unsafe", "inlinable",
-        "usableFromInline", "inline", "__always", "never", "discardableResult", "Sendable", "Test",
+        "usableFromInline", "inline", "__always", "always", "never", "discardableResult",
+        "Sendable", "Test",
         "MainActor", "available", "lazy", "unowned", "weak", "_silgen_name", "_cdecl", "concurrent",
     ]
 

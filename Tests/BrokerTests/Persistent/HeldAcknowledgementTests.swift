@@ -17,6 +17,8 @@ struct HeldAcknowledgementTests {
             options.nodes = nodes
             options.workers = 1
             options.hasDisk = true
+            // These tests are about stored messages.
+            options.direct.isEnabled = false
             var overrides = TenantOverrides()
             for (name, value) in settings { try overrides.set(name, to: value) }
             let wanted = overrides

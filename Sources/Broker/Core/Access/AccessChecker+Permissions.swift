@@ -132,6 +132,13 @@ extension AccessChecker {
         return true
     }
 
+    /// False if neither the rules nor a mount point can keep any message from the session.
+    @inline(__always)
+    func mayDenyDelivery(to session: SessionHandle) -> Bool {
+        session.pointee.flags.contains(.checksDelivery) || session.pointee.isMounted
+            || authorizations.isReauthorizing
+    }
+
     /// Whether the client may read a topic. `prefix` is that of its group or replay, if it has one.
     /// Without `mayAsk`, an authorizer that decides on each delivery is assumed to allow it.
     func authorizeDelivery(

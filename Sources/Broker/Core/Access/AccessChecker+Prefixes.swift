@@ -26,11 +26,6 @@ extension AccessChecker {
         return parsed
     }
 
-    /// The prefix of a member's filter; nil without a membership.
-    func prefix(of membership: GroupMembership?, _ session: SessionHandle) -> ParsedTopic.Kind? {
-        membership.map { parsedFilter(of: $0, session).kind }
-    }
-
     /// Whether the rules have been found to refuse the shared subscription in this slot.
     @inline(__always)
     func isRevokedMember(_ session: SessionHandle, slot: UInt32) -> Bool {

@@ -36,8 +36,8 @@ extension Deliverer {
             guard qos == .atMostOnce, isSmall, session.pointee.acceptsPlainCopies, !options.noLocal,
                 subscriber.subscriptionID == 0
             else {
-                deliver(&message, to: subscriber)
-                // `deliver` may have moved the cached frames in memory.
+                deliverSingly(&message, to: subscriber)
+                // That may have moved the cached frames in memory.
                 frame.variant = -1
                 continue
             }
@@ -49,7 +49,7 @@ extension Deliverer {
                 frame = locateFrame(variant, &message, delivery, nil, session)
             }
             guard frame.count <= Int(session.pointee.packetSizeMax) else {
-                deliver(&message, to: subscriber)
+                deliverSingly(&message, to: subscriber)
                 frame.variant = -1
                 continue
             }
@@ -68,6 +68,12 @@ extension Deliverer {
             services.countTopic(
                 message.topicName, bytes: message.payload.count, message.tenant, sent: copied)
         }
+    }
+
+    /// Not inlined, which keeps the loop of copies small.
+    @inline(never)
+    private func deliverSingly(_ message: inout Message, to subscriber: Subscriber) {
+        deliver(&message, to: subscriber)
     }
 
     @inline(__always)

@@ -33,7 +33,7 @@ final class Deliverer {
         sendBuffer = services.sendBuffer
         client = services.client
         nodeLoad = services.nodeLoad
-        direct = DirectDeliverer(services, accessChecker)
+        direct = DirectDeliverer(services)
         direct.owner = self
     }
 

@@ -21,8 +21,7 @@ extension GroupHandler {
         for membership: GroupMembership, _ session: SessionHandle
     ) -> DeliveryVerdict {
         let verdict = deliverer.verdict(
-            on: &message, delivery, by: way, for: session,
-            through: accessChecker.prefix(of: membership, session))
+            on: &message, delivery, by: way, forMember: membership, session)
         // A client whose login is revoked is about to leave the group.
         if let denial = verdict.denial, denial != .loginRevoked { restrict(membership, session) }
         return verdict

@@ -77,13 +77,14 @@ extension GroupHandler {
         _ share: ShareState, _ session: SessionHandle
     ) {
         membership.newestPushed = max(membership.newestPushed, entry.sequence)
-        if let mark = DirectMark(identifiers: entry.subscriptionIDs),
+        if !entry.subscriptionIDs.isEmpty,
+            let mark = DirectMark(identifiers: entry.subscriptionIDs),
             deliverer.direct.takeCopy(mark, lease: entry.sequence, membership, session)
         {
             return
         }
         // A new leader leases a message again while the member has it.
-        guard !membership.held.contains(entry.sequence) else { return }
+        guard membership.held.isEmpty || !membership.held.contains(entry.sequence) else { return }
         let published = entry.flags.level
         let delivery = membership.delivery(published, retain: entry.flags.retain)
         let mayRepeat = published == .atLeastOnce || delivery.qos == .atLeastOnce
@@ -92,11 +93,11 @@ extension GroupHandler {
             return deliverUntaken(entry, delivery, membership, session)
         }
         // A message that the member has taken can no longer go to another.
-        let isAdmitted = entry.record.withUnsafeBytes {
-            var message = Message(record: $0, tenant: session.pointee.tenant)
-            return admit(&message, entry, delivery, by: .admission, membership, session) != nil
+        if !membership.isGranted || accessChecker.mayDenyDelivery(to: session),
+            !isAdmitted(entry, delivery, membership, session)
+        {
+            return
         }
-        guard isAdmitted else { return }
         membership.held.insert(entry.sequence)
         membership.leader.recordLease(entry.sequence, isAlone: entry.flags.isRedelivery)
         if entry.flags.isRedelivery, delivery.qos == .atLeastOnce { beginIsolation(share, session) }
@@ -115,6 +116,17 @@ extension GroupHandler {
             settle(lease, isGranted: true)
         } else {
             carryOut(lease, session)
+        }
+    }
+
+    @inline(never)
+    private func isAdmitted(
+        _ entry: PushMessage.Entry, _ delivery: Delivery, _ membership: GroupMembership,
+        _ session: SessionHandle
+    ) -> Bool {
+        entry.record.withUnsafeBytes {
+            var message = Message(record: $0, tenant: session.pointee.tenant)
+            return admit(&message, entry, delivery, by: .admission, membership, session) != nil
         }
     }
 
@@ -138,6 +150,7 @@ extension GroupHandler {
     }
 
     /// Delivers a message with QoS 0 that may be repeated, or that the inbox has not stored.
+    @inline(never)
     private func deliverUntaken(
         _ entry: PushMessage.Entry, _ delivery: Delivery, _ membership: GroupMembership,
         _ session: SessionHandle

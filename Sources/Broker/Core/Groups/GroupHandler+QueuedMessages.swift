@@ -10,7 +10,7 @@ extension GroupHandler {
         let queued = session.pointee.windows.queue.first
         let way: DeliveryWay = queued.flight == 0 ? .queued : .queuedForGroup
         // Every acknowledgement ends here, so the rules are not asked before there is room.
-        guard deliverer.hasRoom(for: queued.qos, by: way, session) else { return false }
+        guard services.hasRoom(for: queued.qos, by: way, session) else { return false }
         var message = Message(
             record: queued.record.bytes, tenant: session.pointee.tenant, block: queued.record)
         let delivery = Delivery(

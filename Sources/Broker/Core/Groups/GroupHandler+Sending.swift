@@ -20,7 +20,7 @@ extension GroupHandler {
         // Without room here, the group's inbox keeps a message that a limit would drop.
         guard
             delivery.qos == .atMostOnce
-                || deliverer.hasRoom(for: delivery.qos, by: .assigned, session)
+                || services.hasRoom(for: delivery.qos, by: .assigned, session)
                 || mayQueue
                     && services.tenants.queuePolicy(session.pointee.tenant).accepts(
                         session, adding: message.record().count)

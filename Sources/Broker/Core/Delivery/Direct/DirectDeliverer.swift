@@ -13,7 +13,6 @@ import Policy
 /// Owned by a `Deliverer`. Bounded by the sessions' `DirectFlights`.
 final class DirectDeliverer {
     let services: WorkerServices
-    private let accessChecker: AccessChecker
     private let sendBuffer: SendBuffer
     let limits: DirectLimits
     unowned(unsafe) var owner: Deliverer!
@@ -30,9 +29,8 @@ final class DirectDeliverer {
     private(set) var polledAt = Instant.zero
     private(set) var nextDeadline = Instant.distantFuture
 
-    init(_ services: WorkerServices, _ accessChecker: AccessChecker) {
+    init(_ services: WorkerServices) {
         self.services = services
-        self.accessChecker = accessChecker
         sendBuffer = services.sendBuffer
         limits = services.options.direct
         lastNumber = services.hash.hash(services.epoch.rawValue) >> 9
@@ -210,12 +208,16 @@ final class DirectDeliverer {
         let (identifiers, group) = subscriptions(of: arrival)
         defer { identifiers.free() }
         let delivery = Delivery(qos: .atLeastOnce, retain: false, subscriptionIDs: identifiers)
-        let verdict = owner.verdict(
-            on: &message, delivery, by: .direct, for: session,
-            through: accessChecker.prefix(
-                of: arrival.membership ?? session.pointee.membership(mark: group), session))
-        switch verdict {
-        case .send(let permit): write(&message, permit, &arrival)
+        let owner: Deliverer = owner
+        switch owner.verdict(
+            onDirect: &message, delivery, for: session, through: arrival.membership,
+            orOrderedGroup: group)
+        {
+        case .send(let permit):
+            let packetID = session.pointee.openLeased(arrival.stored)
+            owner.beginMessage()
+            owner.write(&message, permit, packetID: packetID)
+            recordFlight(packetID, &arrival)
         case .wait: arrival.refusal = .busy
         // Its queue then drops the message, or gives it to another member.
         case .refuse: arrival.refusal = .refused
@@ -236,11 +238,7 @@ final class DirectDeliverer {
     }
 
     @inline(__always)
-    private func write(_ message: inout Message, _ permit: DeliveryPermit, _ arrival: inout Arrival)
-    {
-        let packetID = arrival.session.pointee.openLeased(arrival.stored)
-        owner.beginMessage()
-        owner.write(&message, permit, packetID: packetID)
+    private func recordFlight(_ packetID: UInt16, _ arrival: inout Arrival) {
         arrival.flights.append(
             DirectFlights.Flight(
                 ticket: arrival.frame.ticket, after: arrival.frame.after, sentAt: services.now,

@@ -119,7 +119,8 @@ extension Deliverer {
                     return true
                 }
                 guard stored.take(entry) else { return true }
-                if let mark = DirectMark(identifiers: entry.subscriptionIDs),
+                if !entry.subscriptionIDs.isEmpty,
+                    let mark = DirectMark(identifiers: entry.subscriptionIDs),
                     direct.takeCopy(mark, entry, stored, session)
                 {
                     return session.pointee.phase != .closing
@@ -173,7 +174,8 @@ extension Deliverer {
         while let entry = stored.waiting.first, session.pointee.phase == .live,
             !stored.isDownloading,
             entry.flags.owesPubrel
-                || hasRoom(for: entry.flags.level, by: .push(sequence: entry.sequence), session)
+                || services.hasRoom(
+                    for: entry.flags.level, by: .push(sequence: entry.sequence), session)
         {
             if entry.check?.verdict == .pending { return }
             if entry.check?.verdict == .skip {
@@ -204,7 +206,7 @@ extension Deliverer {
         var identifiers = entry.subscriptionIDs
         let group = OrderedGroupMark.remove(from: &identifiers)
         // An earlier connection has got such a message directly.
-        let earlier = DirectMark(identifiers: identifiers)
+        let earlier = identifiers.isEmpty ? nil : DirectMark(identifiers: identifiers)
         if earlier != nil { identifiers = .init(rebasing: identifiers[DirectMark.wordCount...]) }
         var message = Message(record: entry.record, tenant: session.pointee.tenant, block: block)
         let delivery = Delivery(
@@ -214,7 +216,7 @@ extension Deliverer {
         accessChecker.recordPush(of: sequence, session)
         let verdict = verdict(
             on: &message, delivery, by: .push(sequence: sequence), for: session,
-            through: accessChecker.prefix(of: session.pointee.membership(mark: group), session))
+            orOrderedGroup: group)
         switch verdict {
         case .wait(.review) where isWaiting:
             accessChecker.reviewTopic(of: &message, sequence: sequence, qos, session)

@@ -28,33 +28,52 @@ struct DeliveryPermit {
 /// it drops the message, gives it to another member, or hands it back. The batch paths instead ask
 /// `Session.acceptsPlainCopies`, and `checkInvariants` asserts that the verdict agrees.
 extension Deliverer {
-    /// `prefix` is that of the group or replay through which the client gets the message, because
-    /// a rule can deny a topic through that prefix alone.
+    /// A rule can deny a topic through one group alone. A caller therefore names the group, by
+    /// `membership` or by the `OrderedGroupMark` of an entry.
     @inline(__always)
     func verdict(
         on message: inout Message, _ delivery: Delivery, by way: DeliveryWay,
-        for session: SessionHandle, through prefix: @autoclosure () -> ParsedTopic.Kind? = nil
+        for session: SessionHandle, through membership: GroupMembership? = nil,
+        orOrderedGroup mark: UInt32? = nil
     ) -> DeliveryVerdict {
         let qos = delivery.qos
         // Access and the fan-out limit come first, so that a refused message takes no room.
-        if session.pointee.flags.contains(.checksDelivery) || session.pointee.isMounted
-            || accessChecker.isReauthorizing
-        {
+        if accessChecker.mayDenyDelivery(to: session) {
             if let refusal = refusal(ofConnection: session, &message) { return .refuse(refusal) }
             if awaitsReview(&message, way, session) { return .wait(.review) }
-            if let refusal = denial(of: &message, qos, way, session, prefix) {
+            if let refusal = denial(of: &message, qos, way, session, membership, mark) {
                 return .refuse(refusal)
             }
         }
         let isMetered = way.isMetered(qos) && session.pointee.flags.contains(.metersFanOut)
         if isMetered, services.exceedsFanOut(message, session) { return .refuse(.fanOutLimit) }
-        guard hasRoom(for: qos, by: way, session) else { return .wait(.room) }
+        guard services.hasRoom(for: qos, by: way, session) else { return .wait(.room) }
         let expiry = message.remainingSeconds(services.messageTime)
         // A QoS 2 message that has already been sent does not expire [MQTT-4.3.3-7].
         if expiry == 0, !delivery.dup || qos != .exactlyOnce { return .refuse(.expired) }
         guard fits(&message, delivery, session) else { return .refuse(.tooLarge) }
         if qos == .atMostOnce, way.dropsQoS0, isTooSlow(session) { return .refuse(.slowConsumer) }
         return .send(DeliveryPermit(session, delivery, expiry: expiry, isMetered: isMetered))
+    }
+
+    // Other classes call these. Inlined there, the verdict would retain each object that it uses.
+
+    @inline(never)
+    func verdict(
+        on message: inout Message, _ delivery: Delivery, by way: DeliveryWay,
+        forMember membership: GroupMembership, _ session: SessionHandle
+    ) -> DeliveryVerdict {
+        verdict(on: &message, delivery, by: way, for: session, through: membership)
+    }
+
+    @inline(never)
+    func verdict(
+        onDirect message: inout Message, _ delivery: Delivery, for session: SessionHandle,
+        through membership: GroupMembership?, orOrderedGroup mark: UInt32?
+    ) -> DeliveryVerdict {
+        verdict(
+            on: &message, delivery, by: .direct, for: session, through: membership,
+            orOrderedGroup: mark)
     }
 
     // MARK: Access
@@ -84,7 +103,7 @@ extension Deliverer {
     @inline(never)
     private func denial(
         of message: inout Message, _ qos: QoS, _ way: DeliveryWay, _ session: SessionHandle,
-        _ prefix: () -> ParsedTopic.Kind?
+        _ membership: GroupMembership?, _ mark: UInt32?
     ) -> DeliveryVerdict.Refusal? {
         guard session.pointee.flags.contains(.checksDelivery) else { return nil }
         let mayAsk = if case .forecast = way { false } else { true }
@@ -95,6 +114,8 @@ extension Deliverer {
                 of: topic, through: prefix(), qos, mayAsk: mayAsk, session)
         }
         guard QueueRole(message.publisher).publishesReplays else {
+            let group = membership ?? session.pointee.membership(mark: mark)
+            let prefix = { group.map { self.accessChecker.parsedFilter(of: $0, session).kind } }
             return allows(message.topicName, through: prefix) ? nil : .denied
         }
         // The rules judge the stream and the original topic, not the topic with its position.

@@ -9,7 +9,27 @@ import Policy
 /// subscriber: local sessions get the message at once, each other worker gets one frame in this
 /// turn's mail, and persistent sessions get one command per range.
 extension PublishRouter {
+    @inline(__always)
     func fanOut(_ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin) {
+        plan.isEmpty ? finishUnmatched(&message, plan, origin) : distribute(&message, plan, origin)
+    }
+
+    @inline(never)
+    private func finishUnmatched(
+        _ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin
+    ) {
+        services.recordDisted(&message, plan)
+        // The broker publishes its statistics whether or not anybody subscribes.
+        if !ReservedTopics.isBrokerStatistic(message.topicName) {
+            services.metrics[.unmatched] &+= 1
+        }
+        if case .none = origin { return }
+        finish(origin, .noMatchingSubscribers)
+        if case .outbox(let task) = origin { outboxFannedOut(task) }
+    }
+
+    @inline(never)
+    private func distribute(_ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin) {
         let mayStore = !plan.stored.isEmpty || !plan.groups.isEmpty
         var directPublisher: SessionRef?
         // Only a connected publisher can wait for a subscriber's PUBACK instead of a commit.
@@ -21,16 +41,6 @@ extension PublishRouter {
             }
         }
         services.recordDisted(&message, plan)
-        guard !plan.isEmpty else {
-            // The broker publishes its statistics whether or not anybody subscribes.
-            if !ReservedTopics.isBrokerStatistic(message.topicName) {
-                services.metrics[.unmatched] &+= 1
-            }
-            if case .none = origin { return }
-            finish(origin, .noMatchingSubscribers)
-            if case .outbox(let task) = origin { outboxFannedOut(task) }
-            return
-        }
         var progress = FanOutProgress(origin: origin, waits: message.qos != .atMostOnce)
         // An outbox keeps its message until the fan-out is done, also a will with QoS 0.
         if case .outbox = origin { progress.waits = true }

@@ -223,7 +223,7 @@ extension PublishRouter {
     /// Whether further QoS 1 and 2 messages may be assigned to a member.
     @inline(__always)
     func acceptsAssignedMessages(_ session: SessionHandle) -> Bool {
-        deliverer.hasRoom(for: .atLeastOnce, by: .assigned, session)
+        services.hasRoom(for: .atLeastOnce, by: .assigned, session)
             && services.hasRoomInWindow(session)
     }
 

@@ -240,6 +240,7 @@ extension StoredState {
     }
 
     /// Allocated on first use.
+    @inline(__always)
     var leasedIDs: LeasedPacketIDs {
         if let known = activity?.pointee.leasedIDs { return known }
         let created = LeasedPacketIDs()

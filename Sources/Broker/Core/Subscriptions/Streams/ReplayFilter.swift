@@ -48,6 +48,11 @@ struct ReplayFilter {
     /// levels before the original topic.
     var publisher: [UInt8] { [0] + accessTopic + [UInt8(start == nil ? 0 : Self.prefixLevels)] }
 
+    /// The delivered form of a topic, with the shortest position.
+    func imaginedTopic(_ topic: [UInt8]) -> [UInt8] {
+        prefix + (showsPosition ? Array("0/".utf8) : []) + topic
+    }
+
     /// The replay and the original topic of a message with such a `publisher`.
     static func origin(of message: borrowing Message) -> ParsedTopic {
         let topic = Array(message.topicName)

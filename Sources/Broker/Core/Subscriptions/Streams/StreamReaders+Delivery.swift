@@ -25,7 +25,7 @@ extension StreamReaders {
                     openBytes: { stored.openSizes.total })
         }
         return session.pointee.windows.queue.isEmpty
-            && deliverer.hasRoom(for: subscription.options.maximumQoS, by: .stream, session)
+            && services.hasRoom(for: subscription.options.maximumQoS, by: .stream, session)
     }
 
     func deliver(_ page: StreamPage, _ subscription: StreamSubscription, _ session: SessionHandle) {

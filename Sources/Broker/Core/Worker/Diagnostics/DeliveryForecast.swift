@@ -116,14 +116,23 @@ struct DeliveryForecast {
 
     /// The verdict through the first of the client's matching subscriptions that it may read.
     private func verdict(for session: SessionHandle) -> DeliveryVerdict {
+        let replays =
+            check.role == .unsubscribed ? matchingReplays.compactMap(ReplayFilter.init) : []
+        let verdicts =
+            replays.map { verdict(replay: $0, group: nil, session) }
+            + matchingGroups(session).map { verdict(replay: nil, group: $0, session) }
+        return verdicts.first { $0.denial == nil } ?? verdicts.first
+            ?? verdict(replay: nil, group: nil, session)
+    }
+
+    private func verdict(replay: ReplayFilter?, group: GroupMembership?, _ session: SessionHandle)
+        -> DeliveryVerdict
+    {
         let delivery = Delivery(qos: check.qos, retain: false, subscriptionIDs: SubscriptionIDs())
-        return Message.imagine(topic: check.topic, payloadBytes: check.payloadBytes, check.qos) {
-            message in
-            let verdicts = prefixes(session).map {
-                deliverer.verdict(on: &message, delivery, by: .forecast, for: session, through: $0)
-            }
-            return verdicts.first { $0.denial == nil } ?? verdicts[0]
-        }
+        return Message.imagine(
+            topic: replay?.imaginedTopic(check.topic) ?? check.topic,
+            publisher: replay?.publisher ?? [], payloadBytes: check.payloadBytes, check.qos
+        ) { deliverer.verdict(on: &$0, delivery, by: .forecast, for: session, through: group) }
     }
 
     private func findings(on verdict: DeliveryVerdict, _ session: SessionHandle) -> [Finding?] {
@@ -161,7 +170,11 @@ struct DeliveryForecast {
         if check.topic.withUnsafeBytes({ access.reviewedFilters?.withholds($0) }) == true {
             return "An external authorizer denied the subscription when the session was resumed."
         }
-        let topic = ParsedTopic(check.topic, prefixes(session)[0] ?? .plain)
+        let filter =
+            check.role == .unsubscribed
+            ? matchingReplays.first
+            : matchingGroups(session).first.map { syntax.parse(sharedName: $0.filter) }
+        let topic = ParsedTopic(check.topic, filter?.kind ?? .plain)
         let reason = denial(access) ?? denial(.receive, topic, access)
         return "The access rules do not let the client read this topic"
             + (reason.map { ": \($0)." } ?? ".")
@@ -171,16 +184,13 @@ struct DeliveryForecast {
         replays.filter { syntax.delivers(check.topic, to: $0) }
     }
 
-    /// The prefixes of the subscriptions through which the client would get the message. There is
-    /// at least one, and nil stands for a plain subscription.
-    private func prefixes(_ session: SessionHandle) -> [ParsedTopic.Kind?] {
-        if check.role == .unsubscribed { return matchingReplays.map(\.kind) }
-        let groups = (session.pointee.cold?.share?.memberships ?? [])
-            .map { syntax.parse(sharedName: $0.filter) }
-            .filter {
-                TopicMatch.matches(filter: $0.inner.span.bytes, topic: check.topic.span.bytes)
-            }
-        return check.role == .groupMember && !groups.isEmpty ? groups.map(\.kind) : [nil]
+    /// The groups through which the client would get the message.
+    private func matchingGroups(_ session: SessionHandle) -> [GroupMembership] {
+        guard check.role == .groupMember else { return [] }
+        return (session.pointee.cold?.share?.memberships ?? []).filter {
+            let filter = syntax.parse(sharedName: $0.filter).inner
+            return TopicMatch.matches(filter: filter.span.bytes, topic: check.topic.span.bytes)
+        }
     }
 
     private func denial(_ action: TopicAction, _ topic: ParsedTopic, _ access: AccessState)
@@ -252,7 +262,7 @@ struct DeliveryForecast {
         }
         let messages = isStored ? check.storedMessages : session.pointee.windows.queue.count
         let bytes = isStored ? check.storedBytes : session.pointee.windows.queue.byteCount
-        let mustWait = isBehind || !deliverer.hasRoom(for: check.qos, by: .live, session)
+        let mustWait = isBehind || !deliverer.services.hasRoom(for: check.qos, by: .live, session)
         let backlog = Finding(
             "slowConsumer", .delays,
             "The client is behind: \(messages) messages are queued, \(state)")

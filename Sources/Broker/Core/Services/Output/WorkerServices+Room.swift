@@ -1,11 +1,12 @@
 import Base
 import MQTT
 
-/// The part of the verdict that does not depend on the message. A caller may ask for it first, to
-/// choose a member or to leave a message where it is.
-extension Deliverer {
+/// The part of `Deliverer.verdict` that does not depend on the message. A caller may ask for it
+/// first, to choose a member or to leave a message where it is.
+extension WorkerServices {
     /// Whether a message with this QoS could be written now, without overtaking an older one.
-    @inline(__always)
+    /// `__always` would not inline it, and then each call would test for every way.
+    @inline(always)
     func hasRoom(for qos: QoS, by way: DeliveryWay, _ session: SessionHandle) -> Bool {
         switch way {
         case .admission, .forecast: return true
@@ -18,7 +19,7 @@ extension Deliverer {
             : session.pointee.windows.hasSendQuota && hasRoomBesidesQuota(by: way, session)
     }
 
-    @inline(__always)
+    @inline(always)
     private func hasRoomForQoS0(by way: DeliveryWay, _ session: SessionHandle) -> Bool {
         switch way {
         // These wait only for a bandwidth limit. A client that reads slowly loses them instead.
@@ -29,18 +30,18 @@ extension Deliverer {
         }
     }
 
-    @inline(__always)
+    @inline(always)
     private func hasRoomBesidesQuota(by way: DeliveryWay, _ session: SessionHandle) -> Bool {
         switch way {
         case .live:
-            session.pointee.windows.queue.isEmpty && !services.isOutputBlocked(session)
+            session.pointee.windows.queue.isEmpty && !isOutputBlocked(session)
         case .assigned, .lease:
-            session.pointee.windows.queue.isEmpty && !services.isOutputBlocked(session)
+            session.pointee.windows.queue.isEmpty && !isOutputBlocked(session)
                 && !session.pointee.flags.contains(.sharesFull)
                 && session.pointee.stored?.hasWaiting != true
-        case .queued: !services.isOutputBlocked(session)
+        case .queued: !isOutputBlocked(session)
         case .queuedForGroup:
-            !services.isOutputBlocked(session) && !session.pointee.flags.contains(.sharesFull)
+            !isOutputBlocked(session) && !session.pointee.flags.contains(.sharesFull)
         // Credit bounds the output of pushes. The sequence decides the packet ID, and can be far
         // ahead of those in flight if the inbox has dropped the entries in between.
         case .push(let sequence):
