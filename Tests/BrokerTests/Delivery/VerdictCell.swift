@@ -72,6 +72,7 @@ struct VerdictCell {
     let stage: RigStage
     let reader: RigClient
     private let publisher: RigClient
+    private let admin: RigAdminClient
     private var clients: [RigClient]
     private let way: Way
     private let reason: Reason
@@ -112,6 +113,7 @@ struct VerdictCell {
             cluster.trace(Reconciler(try cluster.store(stream)))
         }
         stage = cluster.stage
+        admin = cluster.admin
         publisher = stage.client("publisher", to: 1)
         reader = RigClient(stage.rig, "reader")
         clients = [publisher, reader]
@@ -237,7 +239,6 @@ struct VerdictCell {
     /// The findings of `why` about the probe.
     func findings() throws -> [Finding] {
         wait()
-        let admin = RigAdminClient(stage.rig)
         let name = AdminSessionName(tenant: .standard, clientID: Array("reader".utf8))
         let role: DeliveryCheck.Role =
             way.isStream ? .unsubscribed : way.prefix.isEmpty ? .subscriber : .groupMember

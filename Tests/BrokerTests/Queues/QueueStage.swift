@@ -10,7 +10,7 @@ import Testing
 /// Advances procedures step by step against a simulated cluster.
 struct QueueStage {
     let stage: RigStage
-    private let admin: RigAdminClient
+    let admin: RigAdminClient
 
     init(change: (inout RigOptions) -> Void = { _ in }) throws {
         stage = try RigStage(workers: 3) {
