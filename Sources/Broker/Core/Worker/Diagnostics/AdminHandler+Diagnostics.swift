@@ -120,6 +120,10 @@ extension AdminHandler {
         let names = settings.essentialSubscribers
         let replays =
             session.flatMap { worker.subscriptionHandler.streams?.subscriptions(of: $0.ref) } ?? []
+        // After a change of rules, a replay turns the checks of its topics on with its next page.
+        if let session, !replays.isEmpty, !worker.accessChecker.isAccessRevoked(session) {
+            worker.accessChecker.checkAllDeliveries(session)
+        }
         return DeliveryForecast(
             check: check, settings: settings,
             syntax: worker.accessChecker.syntax(of: check.name.tenant),
