@@ -5,4 +5,16 @@ extension ClusterVersion {
 
     /// A resumed session moves its subscriptions to the mount point of its new connection.
     @inlinable package var movesMountPoints: Bool { self >= .confinement }
+    /// A finished purge leaves a record that refuses the tenant's logins.
+    @inlinable package var remembersDeletedTenants: Bool { self >= .confinement }
+    /// A delayed will or message stores its client's whole identity.
+    @inlinable package var storesWholeIdentity: Bool { self >= .confinement }
+    /// The cluster stores that it requires logins.
+    @inlinable package var storesLoginRequirement: Bool { self >= .confinement }
+    /// A session stores its connection's largest window, which bounds what may have been sent.
+    @inlinable package var boundsSentByWindow: Bool { self >= .confinement }
+    /// Messages that were stored before a sink changed keep its old selection.
+    @inlinable package var keepsSinkSelection: Bool { self >= .confinement }
+    /// A retained message says whether a copy has stored it.
+    @inlinable package var marksCopiedRetained: Bool { self >= .confinement }
 }
