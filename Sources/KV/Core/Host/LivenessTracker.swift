@@ -34,6 +34,8 @@ struct LivenessTracker: ~Copyable {
     private var followedAt = Instant.zero
     /// For how long this host has run without a heartbeat from each node, as of `checkedAt`.
     private var silences: [NodeID: Duration] = [:]
+    /// The part of each silence since the node has last lagged.
+    private var stalls: [NodeID: Duration] = [:]
     private var checkedAt = Instant.zero
     /// The cluster loop's last view. Nil until it has sent one, which it does only if it has peers.
     private(set) var view: ClusterView?
@@ -57,6 +59,7 @@ struct LivenessTracker: ~Copyable {
         leadingSince = now
         checkedAt = now
         silences = [:]
+        stalls = [:]
         heardAt = [:]
         proposedAt = [:]
     }
@@ -113,10 +116,15 @@ struct LivenessTracker: ~Copyable {
             let added = min(elapsed, now - heardAt[node, default: .zero])
             let silence = isExcused ? .zero : silences[node, default: .zero] + added
             silences[node] = silence
-            // Behind a backlog on a thin link, a node may not know whom to ask for a lease.
+            // Behind a backlog on a thin link, a node may not know whom to ask for a lease. It
+            // learns that only after it has caught up, so its time begins again then.
             let isLagging = view?.lagging.contains(node) == true
-            let limit = isLagging ? ConnectivityLimits.catchUpStallMax : RangeLimits.workerStallMax
-            guard silence >= limit, let known = nodeRegistry[node],
+            let stall = isLagging ? .zero : min(stalls[node, default: .zero] + added, silence)
+            stalls[node] = stall
+            guard
+                stall >= RangeLimits.workerStallMax
+                    || silence >= ConnectivityLimits.catchUpStallMax,
+                let known = nodeRegistry[node],
                 let fence = change(.fence, node, known.epoch, at: now)
             else { continue }
             changes.append(fence)
@@ -158,7 +166,10 @@ struct LivenessTracker: ~Copyable {
     /// without delay.
     mutating func recordRegistryUpdate(_ nodeRegistry: NodeRegistry) {
         proposedAt = [:]
-        for node in nodeRegistry.all(.gone) { silences[node] = nil }
+        for node in nodeRegistry.all(.gone) {
+            silences[node] = nil
+            stalls[node] = nil
+        }
     }
 
     /// Returns an epoch change once, and again after a delay if it has not taken effect.
