@@ -96,8 +96,6 @@ extension PublishRouter {
         _ message: inout Message, _ plan: RoutePlan, _ receivers: StoredReceivers,
         _ progress: inout FanOutProgress
     ) -> Bool {
-        // Before `ClusterVersion.isolation`, the next connection could overtake a queued will.
-        if progress.origin.isWill { return false }
         let key = fanOuts.stored.key(for: message, services.hash)
         let size = message.payload.count
         let routes = plan.stored.count
@@ -106,12 +104,9 @@ extension PublishRouter {
                 size: size, routes: routes, ranges: client.map[.inbox].count)
             && services.isLogged(message, progress)
         let retainedTopic = QueuedRetained.topic(of: &message, services.hash)
-        guard
-            fanOuts.stored.mustQueue(key, routes: routes, payloadBytes: size, isLarge: isLarge)
-                || fanOuts.stored.retained.contains(retainedTopic)
-        else {
-            return false
-        }
+        let isPaced = fanOuts.stored.mustQueue(
+            key, routes: routes, payloadBytes: size, isLarge: isLarge)
+        guard joinsQueue(progress.origin, isPaced: isPaced, retainedTopic) else { return false }
         if progress.waits { _ = track(&progress) }
         let task = StoredFanOut(&message, plan, receivers, progress, isLarge: isLarge)
         enqueue(task, key, retainedTopic: retainedTopic)
@@ -123,17 +118,13 @@ extension PublishRouter {
     func queuesGroups(
         _ message: inout Message, _ plan: RoutePlan, _ progress: inout FanOutProgress
     ) -> Bool {
-        if progress.origin.isWill { return false }
         let key = fanOuts.stored.key(for: message, services.hash)
         let groups = plan.groups.count
         let isLarge = groups > fanOuts.stored.groupSlice(size: message.recordSize)
         let retainedTopic = QueuedRetained.topic(of: &message, services.hash)
-        guard
-            fanOuts.stored.mustQueue(key, routes: groups, payloadBytes: 0, isLarge: isLarge)
-                || fanOuts.stored.retained.contains(retainedTopic)
-        else {
-            return false
-        }
+        let isPaced = fanOuts.stored.mustQueue(
+            key, routes: groups, payloadBytes: 0, isLarge: isLarge)
+        guard joinsQueue(progress.origin, isPaced: isPaced, retainedTopic) else { return false }
         // The slices that `enqueue` may run must not take this delay for their own.
         awaitCleanSessions(&progress)
         if progress.waits { _ = track(&progress) }
@@ -144,6 +135,14 @@ extension PublishRouter {
         task.nextGroup = 0
         enqueue(task, key, retainedTopic: retainedTopic)
         return true
+    }
+
+    /// A will is not paced, because its client's next connection waits for it. It still follows a
+    /// queued retained message of its topic, or subscribers would end with the older value.
+    private func joinsQueue(_ origin: PublishOrigin, isPaced: Bool, _ retainedTopic: UInt64?)
+        -> Bool
+    {
+        isPaced && !origin.isWill || fanOuts.stored.retained.contains(retainedTopic)
     }
 
     private func enqueue(_ task: StoredFanOut, _ key: StoredFanOuts.Key, retainedTopic: UInt64?) {
@@ -201,7 +200,10 @@ extension PublishRouter {
             || routes > settings.pointee.settings.persistentFanoutBytesMax / record.count
         let most = mayBeLimited ? .max : fanOuts.stored.slice(payloadBytes: message.payload.count)
         var slice: (count: Int, ranges: [RangeID]) = (0, [])
-        if !cancel(message, task.progress.origin) {
+        if isForeignWill(task.progress.origin), let tracker = task.progress.tracker {
+            // A tracker that ended with success would remove the will from its outbox.
+            trackers.recordLegFailure(.refused(.implementationSpecificError), of: tracker)
+        } else if !cancel(message, task.progress.origin) {
             if let first = task.nextGroup {
                 slice.count = shareSlice(of: task, from: first, &message)
             } else if task.isLarge {

@@ -122,10 +122,16 @@ extension PublishRouter {
         for task in departures.takeRouted(publisher) { depart(task) }
     }
 
+    /// Whether this is a will whose range has a new leader. That leader may have published it, and
+    /// admitted the next connection.
+    func isForeignWill(_ origin: PublishOrigin) -> Bool {
+        guard case .outbox(let task) = origin, origin.isWill else { return false }
+        return !isOutboxHome(task.publisher)
+    }
+
     /// Ends a publish that has waited, if it would now arrive out of order. Returns whether it did.
     func cancel(_ message: borrowing Message, _ origin: PublishOrigin) -> Bool {
-        if case .outbox(let task) = origin, origin.isWill, !isOutboxHome(task.publisher) {
-            // The next leader may have published the will, and admitted the next connection.
+        if isForeignWill(origin) {
             finish(origin, .refused(.implementationSpecificError))
             return true
         }
