@@ -61,7 +61,10 @@ struct UsersCommand: ParsableCommand {
     struct Delete: CtlSubcommand {
         static let configuration = CommandConfiguration(
             abstract: "Delete a user with its persistent sessions, and disconnect its clients.",
-            discussion: "To change a password and keep the sessions, use `users set`.")
+            discussion: """
+                Its delayed messages are cancelled, except with --keep-sessions. To change a \
+                password and keep the sessions, use `users set`.
+                """)
 
         @OptionGroup var user: UserArgument
         @Flag(help: "Keep the sessions, for a user that moves to another login method.")

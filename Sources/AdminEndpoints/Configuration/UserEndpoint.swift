@@ -105,7 +105,8 @@ enum UserEndpoint {
         return applied.response(view)
     }
 
-    /// A later user of the same name would resume the sessions, so they go with the user.
+    /// A later user of the same name would resume the sessions and revive the delayed messages, so
+    /// they go with the user.
     static func delete(_ request: AdminRequest) async throws(Problem) -> Output<PurgeBody> {
         let tenant = try request.tenant()
         let name = try existingName(request, tenant)

@@ -84,16 +84,21 @@ package final class SupervisorThread: Sendable {
         guard let channel = try? NodeChannel(gateway) else { return }
         // The purges up to this revision have had their delay.
         var overdue: UInt64 = 0
+        // The runs that the last round has not completed. No two purges have one revision.
+        var unfinished: [UInt64: PurgeRun] = [:]
         while !isStopping {
             let configuration = channel.configuration.snapshot
             let all = configuration.page(of: StoredPurge.self, in: .all, limit: Self.purgesMax)
             let due = all.items.filter { $0.revision <= overdue }
             overdue = configuration.revision
             let end = gateway.runtime.now + Self.purgeDelay
+            let earlier = exchange(&unfinished, with: [:])
             for purge in due where !isStopping && isSupervisor.withLock({ $0 }) {
-                var run = PurgeRun(
-                    purge.record, revision: purge.revision, channel, time: Self.purgeTurn)
-                _ = run.complete()
+                var run =
+                    earlier[purge.revision]
+                    ?? PurgeRun(purge.record, revision: purge.revision, channel, time: .zero)
+                run.extend(by: Self.purgeTurn)
+                if !run.complete() { unfinished[purge.revision] = run }
             }
             while !isStopping, gateway.runtime.now < end {
                 gateway.runtime.wait(for: Self.metricsInterval)

@@ -61,6 +61,23 @@ class IdentityTests(harness.ClusterTest):
         device.wait_closed()
         self.assertEqual(self.node.login("cp-5", **options), BANNED)
 
+    def test_a_ban_reaches_the_delayed_messages_and_wills_of_a_client_that_has_left(self):
+        self.ctl("tenants", "set", "south", "ExtendedTopics=true")
+        door = self.connect(self.node, "door", **self.device("door", self.branch)[1])
+        door.subscribe("doors/#")
+        for name, flags in ("thief", ["--no-will"]), ("faulty", []), ("honest", None):
+            certificate = self.device(name, self.branch)[0]
+            options = self.with_chain(certificate, twin(certificate.chain.read_text()))
+            will = (f"doors/{name}/will", "open", {"will_delay": 6})
+            device = self.connect(self.nodes[1], name, clean=False, will=will, **options)
+            self.assertEqual(device.publish(f"$delayed/6/doors/{name}/later", "open"), 0)
+            device.close()
+            if flags is not None:
+                self.ctl("bans", "add", "certificate", fingerprint(certificate), *flags)
+        self.assertEqual(sorted(door.receive(30).topic for _ in range(3)),
+                         ["doors/faulty/will", "doors/honest/later", "doors/honest/will"])
+        self.assertEqual(door.pending(), [])
+
     def test_a_ban_keeps_one_certificate_out_of_every_node(self):
         certificate, stolen = self.device("cp-1", self.root)
         thief = self.connect(self.nodes[2], "cp-1", **stolen)

@@ -32,7 +32,12 @@ extension AccessChecker {
         guard var client = publisher(message.publisher, in: message.tenant, envelope) else {
             return .decided(.denied(reason: "the stored identity is damaged"))
         }
-        if isDelayed { client.purpose = .delayedMessage }
+        if isDelayed {
+            guard certificateBan(in: envelope, message.tenant) == nil else {
+                return .decided(.denied(reason: "the client's certificate is banned"))
+            }
+            client.purpose = .delayedMessage
+        }
         switch services.port.permissions(for: client) {
         case .everything: return allowed
         case .ask: return .ask(client)
@@ -50,6 +55,15 @@ extension AccessChecker {
             else { return .decided(verdict) }
             return .ask(client)
         }
+    }
+
+    /// Today's ban of the certificate with which the client of a stored message had connected.
+    func certificateBan(in envelope: MessageEnvelope, _ tenant: TenantSlot) -> StoredBan? {
+        guard let stored = services.options.configurationStore?.snapshot, stored.count(of: .ban) > 0
+        else { return nil }
+        return stored.ban(
+            ofAny: envelope.certificate, in: services.tenants[tenant].pointee.name,
+            services.wallTime)
     }
 
     /// Returns nil if the envelope has no identity, or a damaged one.

@@ -10,7 +10,7 @@ import RangeAPI
 /// | will | discarded | published |
 /// | shared group | ends, and its queue is dropped | stays |
 /// | idempotency keys | removed | stay |
-/// | delayed messages | counted; `cancelDelayed` removes them | stay |
+/// | delayed messages | counted; `cancelDelayed` removes them | not counted; likewise |
 /// | outbox, hand-over, route changes | counted until they are complete | continue |
 ///
 /// The queues of sinks, streams and declared groups go with their definitions.

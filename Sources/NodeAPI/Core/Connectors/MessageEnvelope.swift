@@ -15,12 +15,15 @@ package struct MessageEnvelope {
     /// The position of the message record in the stored bytes.
     package private(set) var recordOffset = 0
 
-    package static func wrap(_ record: inout [UInt8], of client: ClientIdentity, on node: NodeID) {
+    package static func wrap(
+        _ record: inout [UInt8], of client: ClientIdentity,
+        certificate: [CertificateFingerprint] = [], on node: NodeID
+    ) {
         var writer = ByteWriter(capacity: 128 + record.count)
         writer.append(marker)
         writer.append(bigEndian: UInt32(0))
         let start = writer.count
-        client.encode(acceptedBy: node, into: &writer)
+        client.encode(acceptedBy: node, certificate: certificate, into: &writer)
         writer.patch(bigEndian: UInt32(writer.count - start), at: 1)
         writer.append(record)
         record = writer.array
@@ -35,6 +38,11 @@ package struct MessageEnvelope {
     }
 
     package var hasIdentity: Bool { identity != nil }
+
+    /// The fingerprints of the client's certificate; empty if none is stored.
+    package var certificate: [CertificateFingerprint] {
+        identity?.withRawSpan { ClientIdentity.certificate(in: $0) } ?? []
+    }
 
     /// The node that accepted the client. An identity begins with it.
     package var node: NodeID? {

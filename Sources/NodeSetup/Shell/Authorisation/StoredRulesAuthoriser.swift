@@ -61,12 +61,12 @@ package final class StoredRulesAuthoriser: Authoriser {
         return compiled.judge(action, of: client)
     }
 
-    /// The wills and delayed messages of a purged tenant are refused too. They would refill it.
+    /// The wills and delayed messages of a purged tenant are refused too. They would refill it. So
+    /// is a user's delayed message that is due before the purge has cancelled it.
     private func isPurged(_ client: ClientIdentity) -> Bool {
         guard client.purpose != .queue else { return false }
         let stored = store.snapshot
-        return stored.isPurging(client.tenant)
-            || client.purpose == .connection && stored.isPurging(client.tenant, user: client.user)
+        return stored.isPurging(client.tenant) || stored.isPurging(client.tenant, user: client.user)
     }
 
     private func narrow(

@@ -6,10 +6,12 @@ package struct CertificateFingerprint: Hashable, Sendable, CustomStringConvertib
     package static let form =
         "a SHA-256 of 64 hexadecimal digits, as from 'openssl x509 -noout -fingerprint -sha256'"
 
+    static let byteCount = 32
+
     package let bytes: [UInt8]
 
     package init?(bytes: [UInt8]) {
-        guard bytes.count == 32 else { return nil }
+        guard bytes.count == Self.byteCount else { return nil }
         self.bytes = bytes
     }
 
@@ -23,6 +25,11 @@ package struct CertificateFingerprint: Hashable, Sendable, CustomStringConvertib
             bytes: stride(from: 0, to: values.count, by: 2).map {
                 UInt8(values[$0] << 4 | values[$0 + 1])
             })
+    }
+
+    /// Every fingerprint under which a certificate in DER can be presented, and so be banned.
+    package static func all(of der: [UInt8]) -> [CertificateFingerprint] {
+        CertificateFingerprints.all(of: der).compactMap(CertificateFingerprint.init(bytes:))
     }
 
     /// In lower-case digits, without colons.

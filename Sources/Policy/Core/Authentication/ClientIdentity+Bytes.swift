@@ -7,6 +7,7 @@ import Base
 ///   | count u32 | (name bytes32, value bytes32) ... | method u8
 ///   | [number u64 | login bytes32 | flags u8 (1 prefix, 2 value) | [tenant value bytes32]]
 ///   | [listener bytes32, from `ClusterVersion.definitions`]
+///   | [fingerprints of the certificate, 32 bytes each; see `ClusterVersion.storesWholeIdentity`]
 /// ```
 /// The rules of a token or callback are left out. They cannot change, and have allowed the will.
 extension ClientIdentity {
@@ -15,7 +16,10 @@ extension ClientIdentity {
     }
 
     /// `node` is the node that has accepted the login. Tenant and client ID are not written.
-    package func encode(acceptedBy node: NodeID, into writer: inout ByteWriter) {
+    package func encode(
+        acceptedBy node: NodeID, certificate: [CertificateFingerprint] = [],
+        into writer: inout ByteWriter
+    ) {
         func append(_ text: String) {
             Array(text.utf8).withRawSpan { writer.append(lengthPrefixed32: $0) }
         }
@@ -31,7 +35,12 @@ extension ClientIdentity {
             append(name)
             append(value)
         }
-        defer { listener.map(append) }
+        defer {
+            if let listener {
+                append(listener)
+                for fingerprint in certificate { writer.append(fingerprint.bytes) }
+            }
+        }
         guard let login else { return writer.append(StoredMethod.absent.rawValue) }
         let (method, number): (StoredMethod, UInt64) =
             switch login.method {
@@ -53,6 +62,27 @@ extension ClientIdentity {
         _ bytes: RawSpan, tenant: TenantName, clientID: String, on node: NodeID
     ) throws(ByteShortage) {
         var reader = ByteReader(bytes)
+        try self.init(bytes, &reader, tenant: tenant, clientID: clientID, on: node)
+    }
+
+    /// The fingerprints that follow a stored identity. Empty if it has none, or is damaged.
+    package static func certificate(in bytes: RawSpan) -> [CertificateFingerprint] {
+        var reader = ByteReader(bytes)
+        guard (try? Self(bytes, &reader, tenant: .standard, clientID: "", on: NodeID(0))) != nil
+        else { return [] }
+        var found: [CertificateFingerprint] = []
+        while let part = try? reader.take(CertificateFingerprint.byteCount),
+            let fingerprint = CertificateFingerprint(bytes: bytes.array(part))
+        {
+            found.append(fingerprint)
+        }
+        return found
+    }
+
+    private init(
+        _ bytes: RawSpan, _ reader: inout ByteReader, tenant: TenantName, clientID: String,
+        on node: NodeID
+    ) throws(ByteShortage) {
         let acceptedBy = NodeID(try reader.readUInt64(bytes))
         var principal = Principal(tenant: tenant, user: try Self.text(bytes, &reader))
         let flags = try reader.readUInt8(bytes)

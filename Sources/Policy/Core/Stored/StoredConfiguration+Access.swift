@@ -26,10 +26,15 @@ extension StoredConfiguration {
         -> StoredBan?
     {
         guard self[.ban].count > 0, !der.isEmpty else { return nil }
-        let bans = CertificateFingerprints.all(of: der).compactMap(
-            CertificateFingerprint.init(bytes:)
-        )
-        .flatMap { target in [nil, tenant].compactMap { ban(.certificate(target), in: $0)?.record }
+        return ban(ofAny: CertificateFingerprint.all(of: der), in: tenant, now)
+    }
+
+    /// The same for the fingerprints of a certificate. A ban that discards wills comes first.
+    package func ban(
+        ofAny fingerprints: [CertificateFingerprint], in tenant: TenantName?, _ now: WallTime
+    ) -> StoredBan? {
+        let bans = fingerprints.flatMap { target in
+            [nil, tenant].compactMap { ban(.certificate(target), in: $0)?.record }
         }
         .filter { now < $0.until }
         return bans.first(where: \.discardsWills) ?? bans.first

@@ -11,6 +11,9 @@ import Policy
 ///             ^  '--> confirm the tombstone --> remove what was found --.
 ///             '---------------------------------------------------------'
 /// ```
+/// A survey does not find the delayed messages of one user. One pass through those of the tenant
+/// cancels them, before the tombstone is deleted.
+///
 /// It blocks the thread that uses the channel. Any number may run at once, on any nodes, and each
 /// may stop at any point. Invariants: it removes only what it has found before it confirmed the
 /// tombstone, and it deletes the tombstone only after the data.
@@ -23,7 +26,9 @@ package struct PurgeRun {
     private let purge: StoredPurge
     private let revision: UInt64
     private let channel: NodeChannel
-    private let deadline: Instant
+    private var deadline: Instant
+    /// Where the pass through the delayed messages continues; nil at its start.
+    private var nextDelayed: DelayedMessages.ID?
 
     package init(_ purge: StoredPurge, revision: UInt64, _ channel: NodeChannel, time: Duration) {
         self.purge = purge
@@ -31,6 +36,10 @@ package struct PurgeRun {
         self.channel = channel
         deadline = channel.now + time
     }
+
+    /// Gives an unfinished run more time. It keeps its place among the delayed messages, which can
+    /// be too many for one turn.
+    mutating func extend(by time: Duration) { deadline = channel.now + time }
 
     private var hasTime: Bool { channel.now < deadline && !channel.isClosed }
 
@@ -60,6 +69,7 @@ package struct PurgeRun {
             guard hasTime else { return false }
             channel.runtime.wait(for: Self.pause)
         }
+        if purge.user != nil, try !cancelDelayedMessages() { return false }
         try change([.delete(purge.key, if: .revision(revision))])
         return try confirmed() == nil
     }
@@ -107,9 +117,9 @@ package struct PurgeRun {
 
     // MARK: Removal
 
-    private func remove(_ survey: PurgeSurvey) throws(QueueError) {
+    private mutating func remove(_ survey: PurgeSurvey) throws(QueueError) {
         for part in survey.inboxParts { try removeSessions(in: part) }
-        if survey.data.delayedMessages > 0 { try cancelDelayedMessages() }
+        if survey.data.delayedMessages > 0 { _ = try cancelDelayedMessages() }
         for part in survey.retainedParts { try removeRetainedMessages(in: part) }
     }
 
@@ -128,15 +138,19 @@ package struct PurgeRun {
         }
     }
 
-    private func cancelDelayedMessages() throws(QueueError) {
+    /// Returns false at the deadline.
+    private mutating func cancelDelayedMessages() throws(QueueError) -> Bool {
         let delayed = DelayedMessages(tenant: purge.tenant, channel: channel)
-        var next: DelayedMessages.ID?
+        let wanted = DelayedMessages.Selection(topic: nil, user: purge.user.map { Array($0.utf8) })
         repeat {
-            let page = try delayed.list(.init(topic: nil, user: nil), from: next, limit: .max)
-            guard try confirmed() != nil else { return }
-            _ = try delayed.cancel(page.items.map(\.id))
-            next = page.next
-        } while next != nil && hasTime
+            let page = try delayed.list(wanted, from: nextDelayed, limit: .max)
+            if !page.items.isEmpty {
+                guard try confirmed() != nil else { return true }
+                _ = try delayed.cancel(page.items.map(\.id))
+            }
+            nextDelayed = page.next
+        } while nextDelayed != nil && hasTime
+        return nextDelayed == nil
     }
 
     private func removeRetainedMessages(in part: PurgeSurvey.Part) throws(QueueError) {

@@ -31,11 +31,13 @@ struct DelayedTopic {
 
     /// `message` has the topic behind the prefix. `client` is nil for the API.
     func command(
-        for message: inout Message, of client: ClientIdentity?, on node: NodeID,
-        isClustered: Bool
+        for message: inout Message, of client: ClientIdentity?,
+        certificate: [CertificateFingerprint] = [], on node: NodeID, isClustered: Bool
     ) -> DelayCommand {
         var envelope = Array(message.record().bytes)
-        if let client { MessageEnvelope.wrap(&envelope, of: client, on: node) }
+        if let client {
+            MessageEnvelope.wrap(&envelope, of: client, certificate: certificate, on: node)
+        }
         let isDate = seconds > Self.secondsMax
         let date = WallTime(milliseconds: seconds * 1_000 + RangeHost.dateErrorMax)
         let rangeTime = date.shifted(byMilliseconds: -message.wallOffset)

@@ -46,6 +46,7 @@ extension PublishRouter {
                 ) {
                     let command = delayed.command(
                         for: &$0, of: accessChecker.identity(session),
+                        certificate: services.storedCertificate(of: session),
                         on: services.address.node,
                         isClustered: host.isClustered)
                     guard admitsDelayed(command, tenant, origin) else { return }

@@ -8,6 +8,15 @@ extension WorkerServices {
         return port.certificate(of: session.pointee.connection)
     }
 
+    /// The fingerprints that a will or a delayed message of the connection stores.
+    func storedCertificate(of session: SessionHandle) -> [CertificateFingerprint] {
+        guard sessions.certificates[session.index] != nil,
+            sendBuffer.versions.active.storesWholeIdentity,
+            let der = port.encodedCertificate(of: session.pointee.connection)
+        else { return [] }
+        return CertificateFingerprint.all(of: der)
+    }
+
     /// The ban of the connection's certificate, if it has one.
     func certificateBan(of session: SessionHandle) -> StoredBan? {
         guard sessions.certificates[session.index] != nil,
