@@ -149,7 +149,8 @@ extension Problem {
         case .tenantUnknown:
             self.init(
                 .notFound, code,
-                "the tenant is being purged, or it is not configured and tenancy.unknown is refuse")
+                "the tenant was deleted or is being purged, or it is not configured and "
+                    + "tenancy.unknown is refuse; create it with `apus ctl tenants set`")
         case .topicInvalid:
             self.init(
                 .unprocessableContent, code,

@@ -97,7 +97,9 @@ extension ApusNode.PublishOutcome {
         .unknown: (.outcomeUnknown, "a node failed meanwhile; the message may have been published"),
         .stopped: (.outcomeUnknown, "the node has stopped or is stopping"),
         .storageFull: (.unavailable, "the disk or the memory of a node is full"),
-        .tenantUnknown: (.refused, "the tenant is not configured (tenancy.unknown)"),
+        .tenantUnknown: (
+            .refused, "the tenant was deleted, or is not configured (tenancy.unknown)"
+        ),
         .topicInvalid: (.refused, "the topic is empty, reserved or too long, or has a wildcard"),
         .propertyInvalid: (.refused, "a property is invalid, or there are too many"),
         .qosNotSupported: (.refused, "the QoS exceeds the tenant's MaximumQoS"),

@@ -1075,7 +1075,7 @@ extension TenantBody: NamedMembers {
         \.inheritedSettings: "inheritedSettings", \.effectiveSettings: "effectiveSettings",
         \.source: "source", \.connections: "connections", \.rates: "rates", \.users: "users",
         \.bans: "bans", \.keys: "keys", \.hasRules: "hasRules", \.isBeingPurged: "isBeingPurged",
-        \.revision: "revision", \.warnings: "warnings",
+        \.isDeleted: "isDeleted", \.revision: "revision", \.warnings: "warnings",
     ] }
 }
 

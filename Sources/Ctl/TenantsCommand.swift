@@ -35,7 +35,8 @@ struct TenantsCommand: ParsableCommand {
                 ) {
                     $0.setting($1.name, to: $1.value)
                 }
-                return tenant.setting(\.settings, to: settings)
+                let source = tenant.isDeleted == true ? .text("deleted") : tenant[\.source]
+                return tenant.setting(\.settings, to: settings).setting(\.source, to: source)
             }
             report.text = CtlReport.table(
                 tenants,
@@ -110,7 +111,10 @@ struct TenantsCommand: ParsableCommand {
     struct Delete: CtlSubcommand {
         static let configuration = CommandConfiguration(
             abstract: "Delete a tenant.",
-            discussion: "Without --purge, only a tenant that has nothing but settings is deleted.")
+            discussion: """
+                Without --purge, only a tenant that has nothing but settings is deleted. Its \
+                clients are refused until 'apus ctl tenants set' creates it again.
+                """)
 
         @Argument var name: String
         @Flag(help: "Also delete its users, rules, bans, API keys, sessions and stored messages.")

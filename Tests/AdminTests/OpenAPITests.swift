@@ -241,9 +241,9 @@ struct OpenAPITests {
         Exchange("createKey", 409, json: #"{"name": "app", "role": "viewer"}"#),
         Exchange("listKeys", 200), Exchange("showKey", 200, ["app"]),
         Exchange("deleteKey", 204, ["app"]), Exchange("showKey", 404, ["app"]),
-        Exchange("deleteTenant", 409, ["acme"]),
+        Exchange("deleteTenant", 409, ["acme"]), Exchange("importTenantDeletion", 409, ["acme"]),
         Exchange("deleteTenant", 204, ["acme"], query: "?purge=true"),
-        Exchange("deleteTenant", 404, ["acme"]),
+        Exchange("deleteTenant", 404, ["acme"]), Exchange("importTenantDeletion", 204, ["former"]),
     ]
 
     private static let inspectionExchanges: [Exchange] = [

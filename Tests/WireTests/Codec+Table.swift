@@ -27,6 +27,7 @@ extension Codec {
             .apiKey: put(StoredAPIKey.self), .connector: put(StoredConnector.self),
             .stream: put(StoredStream.self), .group: put(StoredGroup.self),
             .purge: put(StoredPurge.self), .restorePause: put(StoredRestorePause.self),
+            .deletedTenant: put(StoredDeletedTenant.self),
         ]
     }
 

@@ -11,7 +11,7 @@ package struct TenantBody: ResponseBody {
     package var rates: TenantRatesBody?
     package let users, bans, keys: Int
     package let hasRules: Bool
-    package let isBeingPurged: Bool?
+    package let isBeingPurged, isDeleted: Bool?
     package let revision: UInt64?
     package var warnings: [String]?
 
@@ -26,6 +26,7 @@ package struct TenantBody: ResponseBody {
         keys = stored.count(of: .apiKey, in: .only(tenant))
         hasRules = stored.count(of: .rules, in: .only(tenant)) > 0
         isBeingPurged = stored.isPurging(tenant) ? true : nil
+        isDeleted = stored.isDeleted(tenant) ? true : nil
         self.revision = revision
     }
 

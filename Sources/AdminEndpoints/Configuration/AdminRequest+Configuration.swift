@@ -94,9 +94,15 @@ extension AdminRequest {
         switch outcome {
         case .applied(let revision, let existed):
             return AppliedChange(revision: revision, existed: existed)
-        case .conflict:
-            guard let tenant = store.snapshot.purgedTenant(in: batch) else { return nil }
-            throw Problem(.conflict, "tenantBeingPurged", StoredPurge.refusal(for: tenant))
+        case .conflict(let index, let revision):
+            // If the condition has held, the deletion of the tenant has refused the change.
+            guard let change = batch.dropFirst(index).first, change.condition.holds(revision),
+                change.key.kind != .deletedTenant, let tenant = change.key.tenant
+            else { return nil }
+            let stored = try await currentConfiguration()
+            guard change.key.kind != .tenant, stored.isDeleted(tenant), !stored.isPurging(tenant)
+            else { throw Problem(.conflict, "tenantBeingPurged", StoredPurge.refusal(for: tenant)) }
+            throw Problem(.conflict, "tenantDeleted", StoredDeletedTenant.refusal(for: tenant))
         case .full(let index):
             let kind = batch[min(index, batch.count - 1)].key.kind
             throw .quota(

@@ -14,6 +14,7 @@ enum TenantEndpoint {
         Route("PUT /api/v1/tenants/{name}", .admin, .cluster, put),
         Route("PATCH /api/v1/tenants/{name}", .admin, .cluster, patch),
         Route("DELETE /api/v1/tenants/{name}?purge", .admin, .cluster, delete),
+        Route("PUT /api/v1/tenants/{name}/deletion", .admin, .cluster, importDeletion),
     ]
 
     /// How often PATCH reads and writes before it reports concurrent changes, and its first pause.
@@ -61,15 +62,22 @@ enum TenantEndpoint {
         let table = request.configurationStore.tenants.snapshot(of: name)
         // A key from a file is no record, but shows that its tenant is in use.
         let isOwn = request.caller.tenant != nil && table.admits(name)
-        if !table.isKnown(name), !isOwn,
-            !stored.tenantsWithRecords(from: name.text, limit: 1).contains(name),
-            try await ActiveTenants(from: name.text, limit: 1, request.client).usage[name] == nil
-        {
-            throw .notFound("tenant '\(name)'")
+        if !isOwn, try await !exists(name, stored, request) {
+            guard stored.isDeleted(name) else { throw .notFound("tenant '\(name)'") }
+            throw Problem(.notFound, "notFound", StoredDeletedTenant.refusal(for: name))
         }
         var view = TenantBody(name, stored)
         view.addAllSettings(name, table)
         return .versioned(view, view.revision)
+    }
+
+    /// Whether a tenant is configured, or has a record, a client, a session or a retained message.
+    private static func exists(
+        _ name: TenantName, _ stored: StoredConfiguration, _ request: AdminRequest
+    ) async throws(Problem) -> Bool {
+        if request.configurationStore.tenants.isKnown(name) { return true }
+        if stored.tenantsWithRecords(from: name.text, limit: 1).contains(name) { return true }
+        return try await ActiveTenants(from: name.text, limit: 1, request.client).usage[name] != nil
     }
 
     static func put(_ request: AdminRequest, _ input: Input<TenantRequestBody>)
@@ -187,7 +195,8 @@ enum TenantEndpoint {
     // MARK: Deletion
 
     /// A later tenant of the same name would inherit whatever is left, so a tenant is deleted only
-    /// together with its records and its data.
+    /// together with its records and its data. A tenant with nothing but settings is purged too,
+    /// because its clients would otherwise stay, without their quotas and mount points.
     static func delete(_ request: AdminRequest) async throws(Problem) -> Output<PurgeBody> {
         let name = try request.tenant(named: request.parameters[0])
         let purges = try request.flag("purge") == true
@@ -207,7 +216,7 @@ enum TenantEndpoint {
         var contents = records(of: view)
         if !purges || view.revision == nil && contents.isEmpty {
             contents += describe(try await request.data(of: name))
-            guard !contents.isEmpty else {
+            if contents.isEmpty, try await !hasClientsToShutOut(view, name, purges, request) {
                 _ = try await request.delete(.tenant(name), subject)
                 return request.deleted(sessions: nil)
             }
@@ -215,7 +224,7 @@ enum TenantEndpoint {
         guard condition != .absent, condition.holds(view.revision) else {
             throw .conditionFailed(subject)
         }
-        guard purges else {
+        guard purges || contents.isEmpty else {
             throw Problem(
                 .conflict, "tenantNotEmpty",
                 "tenant '\(name)' is not empty (\(contents.joined(separator: ", "))); add "
@@ -225,6 +234,36 @@ enum TenantEndpoint {
         let batch: [StoredChange] = [.delete(.tenant(name), if: condition), try .checkedPut(purge)]
         guard let applied = try await request.change(batch) else { throw .conditionFailed(subject) }
         return await request.complete(purge, revision: applied.revision)
+    }
+
+    /// Whether the deletion of a tenant without data must leave a `StoredDeletedTenant`.
+    private static func hasClientsToShutOut(
+        _ view: TenantBody, _ name: TenantName, _ purges: Bool, _ request: AdminRequest
+    ) async throws(Problem) -> Bool {
+        guard name != .standard, view.isDeleted != true,
+            try await request.client.activeVersion().remembersDeletedTenants
+        else { return false }
+        if view.revision != nil { return true }
+        guard purges else { return false }
+        return try await exists(name, request.storedConfiguration(), request)
+    }
+
+    /// Stores that another cluster has deleted a tenant. It never touches a tenant that exists.
+    static func importDeletion(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
+        let name = try request.tenant(named: request.parameters[0])
+        let stored = try await request.currentConfiguration()
+        if stored.isDeleted(name) { return .nothing }
+        let inUse = Problem(
+            .conflict, "tenantExists",
+            "tenant '\(name)' exists; to delete it, run `apus ctl tenants delete \(name) --purge`")
+        if try await exists(name, stored, request) { throw inUse }
+        guard describe(try await request.data(of: name)).isEmpty else { throw inUse }
+        guard try await request.client.activeVersion().remembersDeletedTenants else {
+            throw Problem(.conflict, "notFinalized", StoredDeletedTenant.versionRefusal)
+        }
+        let put = try StoredChange.checkedPut(StoredDeletedTenant(name: name))
+        guard try await request.change([put]) != nil else { throw inUse }
+        return .nothing
     }
 
     private static func records(of view: TenantBody) -> [String] {

@@ -21,6 +21,10 @@ struct ConnectDiagnosis {
         guard session?.isOnline != true else { return }
         let refusals = responses.refusals.map(\.refusal)
         let tenant = query.receiver.tenant
+        if request.configurationStore.tenants.isDeleted(tenant) {
+            let text = "Its \(StoredDeletedTenant.refusal(for: tenant))."
+            findings.append(Finding("tenantDeleted", .prevents, text))
+        }
         let own = refusals.first { $0.tenant == tenant }
         // If the client has a session here, one in another tenant is a different client.
         let last = session == nil ? refusals.first : own
@@ -116,6 +120,7 @@ struct ConnectDiagnosis {
     ) -> (verdict: String, summary: String) {
         let verdicts = [
             ("connected", "connected", "Yes: the client is connected."),
+            ("tenantDeleted", "refused", "No: the tenant was deleted."),
             ("banned", "banned", "No: the client is banned."),
             ("storeUnavailable", "unknown", "Unknown: the session cannot be examined."),
             ("otherTenant", "notConnected", "The client has a session in another tenant."),

@@ -79,7 +79,7 @@ enum RecordExport {
 
     private static func omittedKinds(_ request: AdminRequest) throws(Problem) -> Set<String> {
         let omitted = Set((request.query("except") ?? "").split(separator: ",").map { String($0) })
-        let known = StoredKind.allCases.flatMap { names(of: $0) }
+        let known = StoredKind.allCases.filter { $0 != .deletedTenant }.flatMap { names(of: $0) }
         guard omitted.isSubset(of: known) else {
             throw .badRequest(
                 "queryInvalid", "'except' must list some of \(known.joined(separator: ", "))")
@@ -89,7 +89,7 @@ enum RecordExport {
 
     private static func names(of kind: StoredKind) -> [String] {
         switch kind {
-        case .tenant: ["tenants"]
+        case .tenant, .deletedTenant: ["tenants"]
         case .user: ["users"]
         case .rules: ["rules"]
         case .ban: ["bans"]
@@ -115,6 +115,7 @@ enum RecordExport {
         }
         switch kind {
         case .tenant: return step(tenant)
+        case .deletedTenant: return step(deletedTenant)
         case .user: return step(UserEndpoint.exported)
         case .rules: return step(rules)
         case .ban: return step(BanEndpoint.exported)
@@ -135,6 +136,10 @@ enum RecordExport {
             }
         }
         return .fields(["name": .text(record.name.text), "settings": .object(settings)])
+    }
+
+    private static func deletedTenant(_ record: StoredDeletedTenant) -> JSONValue? {
+        .fields(["name": .text(record.name.text), "deleted": .flag(true)])
     }
 
     private static func rules(_ record: StoredRules) -> JSONValue? {

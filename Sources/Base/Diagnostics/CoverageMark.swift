@@ -13,7 +13,7 @@ package enum CoverageMark: String, CaseIterable, Sendable {
 
     // Connections
     case earlyAcknowledgement, downloadAbandoned, slowConsumerDisconnected, readAhead
-    case willRefused
+    case willRefused, deletedTenantRefused
 
     // Messages
     case outboxAwaitsVersion, waitingMessageReturned

@@ -52,6 +52,7 @@ struct ClusterModel {
     mutating func put(_ wanted: any StoredRecord) throws {
         let record = asStored(wanted)
         let change = try StoredChange.put(record)
+        try checkDeletion(record)
         if let definition = record as? any ManagedDefinition { try check(definition) }
         try checkLimits(change, record)
         guard apply(change, record) else {
@@ -59,6 +60,20 @@ struct ClusterModel {
                 .quotaExceeded, "the cluster has no room for more records of this kind; delete some"
             )
         }
+    }
+
+    private func checkDeletion(_ record: any StoredRecord) throws(QueueError) {
+        if record is StoredDeletedTenant {
+            let version = ClusterVersion(
+                rawValue: UInt8(clamping: constraints?.clusterVersion ?? 0))
+            guard !version.remembersDeletedTenants else { return }
+            throw QueueError(.conflict, StoredDeletedTenant.versionRefusal)
+        }
+        guard !(record is StoredTenant),
+            let tenant = (record as? StoredConnector)?.tenant ?? record.key.tenant,
+            let obstacle = records.obstacle(toRecordsOf: tenant)
+        else { return }
+        throw QueueError(.conflict, obstacle)
     }
 
     /// A node dates a new stream.

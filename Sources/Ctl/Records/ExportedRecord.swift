@@ -31,6 +31,9 @@ struct ExportedRecord {
     /// Whether it is a stream, a group, a sink or a source, for which the node checks a loss.
     var hasQueues: Bool { stored is any ManagedDefinition }
 
+    /// Whether it says that its tenant was deleted.
+    var isDeletion: Bool { stored is StoredDeletedTenant }
+
     var isPaused: Bool { json["paused"] == .flag(true) }
 
     /// Names the record in a report, without any secret.
@@ -75,7 +78,9 @@ struct ExportedRecord {
     private static func check(_ kind: RecordKind, _ item: RecordMembers) throws -> Checked {
         let record: any StoredRecord
         switch kind {
-        case .tenants: record = try tenant(item)
+        case .tenants:
+            if try item.flag("deleted") == true { return try deletedTenant(item) }
+            record = try tenant(item)
         case .bans: record = try ban(item)
         case .rules: record = try rules(item)
         case .streams: record = try StreamsCommand.read(item.json, in: item.tenant()).record
@@ -115,6 +120,16 @@ struct ExportedRecord {
             throw CtlError(.usage, "'settings' has two spellings of one setting; remove one")
         }
         return StoredTenant(name: try item.tenant("name"), settings: settings)
+    }
+
+    /// It has the identity of the tenant, so a file cannot both create and delete one name.
+    private static func deletedTenant(_ item: RecordMembers) throws -> Checked {
+        guard item.json["settings"] == nil else {
+            throw CtlError(.usage, "a deleted tenant has no settings; remove them or 'deleted'")
+        }
+        let record = StoredDeletedTenant(name: try item.tenant("name"))
+        if let problem = record.problem { throw CtlError(.usage, problem) }
+        return (.stored(.tenant(record.name)), Array("deleted".utf8), record)
     }
 
     private static func ban(_ item: RecordMembers) throws -> StoredBan {

@@ -94,6 +94,10 @@ struct ImportCommand: CtlSubcommand {
         if !model.hasAllUsers { kinds.remove(.users) }
         try client.forEachRecordPage(of: kinds, add)
         if !model.hasAllUsers { add(try client.storedVersions(of: users)) }
+        for entry in byKind[.tenants, default: []] where entry.record.isDeletion {
+            guard let name = entry.record.tenant, !model.records.isDeleted(name) else { continue }
+            if try client.current(APIPath("tenants", name.text)) != nil { plan.add(implicit: name) }
+        }
         return try RecordKind.allCases.filter { byKind[$0] != nil }.map { kind throws(CtlError) in
             (kind, try byKind[kind, default: []].map(plan.step))
         }
@@ -119,6 +123,11 @@ struct ImportCommand: CtlSubcommand {
                 warnings += response.warnings.map { "\(step.record.subject): \($0)" }
                 bar.show(percent: (done + 1) * 100 / steps.count)
             } catch {
+                // The tenant has appeared since the plan was made, or has only delayed messages.
+                if step.record.isDeletion, error.status == 409 {
+                    warnings.append("\(step.record.subject): skipped; \(error.text)")
+                    continue
+                }
                 throw CtlError(error.kind, "\(step.place): \(error.text)")
                     .after(importing: done, of: steps.count, kind.rawValue)
             }
@@ -136,7 +145,10 @@ struct ImportCommand: CtlSubcommand {
         let tenant = json["tenant"]?.text
         switch record.kind {
         case .users, .bans: return nil
-        case .tenants: return (.put, named, json.setting("name", to: nil))
+        case .tenants where record.isDeletion:
+            return (.put, APIPath(collection, json["name"]?.text ?? "", "deletion"), nil)
+        case .tenants:
+            return (.put, named, json.setting("name", to: nil).setting("deleted", to: nil))
         case .rules:
             let path = APIPath(collection).with(["tenant": tenant])
             return (.put, path, RuleFile.restoring(json.setting("tenant", to: nil)))

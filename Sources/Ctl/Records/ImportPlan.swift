@@ -31,6 +31,8 @@ struct ImportPlan {
     private let changesVoters: Bool
     /// The cluster's records. Bounded by the limits of the stored configuration.
     private var existing: [ExportedRecord.Identity: (content: [UInt8], json: JSONValue)] = [:]
+    /// Bounded by the deleted tenants of the file.
+    private var implicitTenants: Set<TenantName> = []
 
     init(now: Int, pausesConnectors: Bool, changesVoters: Bool) {
         self.now = now
@@ -42,6 +44,9 @@ struct ImportPlan {
     mutating func add(existing record: ExportedRecord) {
         existing[record.identity] = (record.content, record.json)
     }
+
+    /// Notes a tenant of the cluster that has no record of its own.
+    mutating func add(implicit tenant: TenantName) { implicitTenants.insert(tenant) }
 
     func step(for entry: ExportFile.Entry) throws(CtlError) -> Step {
         let old = existing[entry.record.identity]?.json
@@ -65,7 +70,15 @@ struct ImportPlan {
         if action != .unchanged, let end = record.json["expiresAt"]?.integer, end <= now {
             return skipped("it has expired")
         }
+        if record.isDeletion, action != .unchanged,
+            action == .replaced || record.tenant.map(implicitTenants.contains) == true
+        {
+            return skipped("the file says that it was deleted, but it exists in this cluster")
+        }
         switch record.kind {
+        case .tenants where action == .replaced && old?.json["deleted"] == .flag(true):
+            let text = "was deleted in this cluster; the import creates it again"
+            return Step(entry: entry, action: action, warning: "\(record.subject): \(text)")
         case .keys where action == .replaced:
             // It may be the key of this very import, or the last one of an administrator.
             return skipped("another key has this name; delete that key to import this one")

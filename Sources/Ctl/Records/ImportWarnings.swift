@@ -90,9 +90,9 @@ struct ImportWarnings {
         let after = rehearsal.after
         var seen: Set<TenantName> = []
         let unknown = changes.filter { step in
-            guard let tenant = step.record.tenant, seen.insert(tenant).inserted else {
-                return false
-            }
+            guard let tenant = step.record.tenant, !after.records.isDeleted(tenant),
+                seen.insert(tenant).inserted
+            else { return false }
             // A tenant needs no record of its own, so users show that other records are meant.
             let users = step.record.kind == .users ? rehearsal.before.records : after.records
             return step.action == .created && !after.tenants.isKnown(tenant)

@@ -22,7 +22,8 @@ enum RecordKind: String, CaseIterable, ExpressibleByArgument {
             case .connector: [.sinks, .sources]
             case .stream: [.streams]
             case .group: [.groups]
-            case .purge, .restorePause: []
+            // A deleted tenant is a record of the kind `tenants`.
+            case .deletedTenant, .purge, .restorePause: []
             }
         }
     }
@@ -31,7 +32,7 @@ enum RecordKind: String, CaseIterable, ExpressibleByArgument {
     /// `tenant` would otherwise make a key or a rule set valid for the whole cluster.
     var members: [String] {
         switch self {
-        case .tenants: ["name", "settings"]
+        case .tenants: ["name", "settings", "deleted"]
         case .bans:
             BansCommand.Kind.names + ["tenant", "expiresAt", "reason", "locked", "noWill"]
         case .rules: ["tenant", "format", "text", "locked"]

@@ -28,6 +28,8 @@ package final class TenantStore: Sendable {
 
     package func admits(_ tenant: TenantName) -> Bool { table.withLock { $0.admits(tenant) } }
 
+    package func isDeleted(_ tenant: TenantName) -> Bool { table.withLock { $0.isDeleted(tenant) } }
+
     /// The whole table. A change copies it while a snapshot exists.
     package var snapshot: TenantTable { table.withLock { $0 } }
 
@@ -58,6 +60,12 @@ package final class TenantStore: Sendable {
             }
             if let change = TenantChange(name, before, after) { note([change]) }
         }
+    }
+
+    /// Takes the deletions of the replicated configuration. No loop keeps a copy of them, so the
+    /// epoch stays.
+    func replaceDeleted(_ changes: [(TenantName, isDeleted: Bool)]) {
+        for (name, isDeleted) in changes { table.withLock { $0.setDeleted(isDeleted, for: name) } }
     }
 
     private func publish(_ epoch: UInt64, for tenant: TenantName?) {

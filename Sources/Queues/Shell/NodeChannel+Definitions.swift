@@ -62,8 +62,8 @@ extension NodeChannel {
             guard old?.record.isDeleted != true else {
                 throw QueueError(.conflict, "\(subject) is being deleted; retry when it is gone")
             }
-            guard new.isDeleted || !configuration.isPurging(new.tenant) else {
-                throw QueueError(.conflict, StoredPurge.refusal(for: new.tenant))
+            if !new.isDeleted, let obstacle = configuration.obstacle(toRecordsOf: new.tenant) {
+                throw QueueError(.conflict, obstacle)
             }
             if !new.isDeleted { try new.check(replacing: old?.record, in: configuration) }
             if let old, let cause = try loss(old.record, new) {

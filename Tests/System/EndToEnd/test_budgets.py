@@ -53,7 +53,7 @@ class ManyTenantsTests(harness.ClusterTest):
             self.assertEqual(self.node.api("PUT", f"/tenants/{name}", body).status, 201)
         self.assertNotEqual(self.node.login(user=f"{names[0]}/user"), 0)
         for name in names[::2]:
-            self.assertEqual(self.node.api("DELETE", f"/tenants/{name}").status, 204)
+            self.assertEqual(self.node.api("PUT", f"/tenants/{name}", {}).status, 200)
         self.assertEqual([name for name in names if self.node.login(user=f"{name}/user") == 0], names[::2])
 
     def test_the_number_of_sinks_is_an_option(self):

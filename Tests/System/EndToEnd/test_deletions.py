@@ -94,6 +94,7 @@ class TenantDeletionTests(DeletionTest):
         # This finds neither a record nor any data.
         self.call(404, "DELETE", "/tenants/left")
 
+        self.ctl("tenants", "set", "left")
         self.add_user("left")
         successor = self.client("left", "backend", node=2, clean=False)
         self.assertFalse(successor.session_present)
@@ -166,16 +167,55 @@ class TenantDeletionTests(DeletionTest):
             "GET", "/tenants/large").json)
 
         def is_accepted():
-            response = self.put_user("large", "ann")
+            response = self.node.api("PUT", "/tenants/large", {})
             if response.status != 201:
                 self.assertEqual(response.json["code"], "tenantBeingPurged")
             return response.status == 201
         harness.wait_until(is_accepted, "the purge has finished", seconds=300)
         self.assertEqual(self.sessions("large"), [])
+        self.add_user("large")
         successor = self.client("large", "ann-0", clean=False)
         successor.subscribe("#")
         self.publish("large", "new")
         self.assertEqual([successor.session_present, successor.receive().topic], [False, "new"])
+
+
+class DeletedTenantTests(harness.ClusterTest):
+    """Nothing verifies the logins here, so they outlast their tenant, as tokens and certificates do."""
+
+    def ctl(self, *arguments, code=0, **options):
+        done = self.node.ctl(*arguments, **options)
+        self.assertEqual(done.returncode, code, done.stderr)
+        return done.stdout + done.stderr
+
+    def test_a_deleted_tenant_stays_deleted_until_it_is_created(self):
+        for tenant, flags in ("purged", ["--purge"]), ("plain", []):
+            with self.subTest(tenant):
+                remedy = f"apus ctl tenants set {tenant}"
+                self.ctl("tenants", "set", tenant, "TotalConnections=2")
+                device = self.connect(self.node, "pump", user=f"{tenant}/pump")
+                self.ctl("tenants", "delete", tenant, *flags)
+                self.assertEqual(device.wait_closed(), NOT_AUTHORIZED)
+                self.assertEqual(self.node.login("pump", user=f"{tenant}/pump"), NOT_AUTHORIZED)
+                self.assertIn(remedy, self.node.api("GET", f"/why?client=pump&tenant={tenant}").body.decode())
+                self.assertIn(remedy, self.ctl("tenants", "show", tenant, code=1))
+                self.assertIn(remedy, self.ctl("bans", "add", "user", "x", "--tenant", tenant, code=1))
+                self.assertEqual(self.node.api("POST", "/publish", {"tenant": tenant, "topic": "a"}).status, 404)
+                self.assertEqual(self.node.api("PUT", f"/groups/g?tenant={tenant}", {"filter": "a"}).status, 409)
+                self.assertNotIn(tenant, self.ctl("tenants", "list"))
+                self.ctl("tenants", "set", tenant)
+                self.assertEqual(self.node.login("pump", user=f"{tenant}/pump"), 0)
+
+    def test_an_import_repeats_a_deletion_only_for_a_tenant_that_does_not_exist(self):
+        self.ctl("tenants", "set", "stored")
+        self.connect(self.node, user="connected/pump")
+        names = ["absent", "stored", "connected"]
+        records = [{"kind": "tenants", "name": name, "deleted": True} for name in names]
+        text = "\n".join(map(json.dumps, [{"kind": "start", "version": 1}, *records, {"kind": "end"}]))
+        self.assertEqual(self.ctl("import", "-", stdin=text).count("it exists in this cluster"), 2)
+        self.assertEqual([self.node.login(user=f"{name}/pump") for name in names], [NOT_AUTHORIZED, 0, 0])
+        exported = map(json.loads, self.node.ctl("export", "-", "--only", "tenants").stdout.splitlines())
+        self.assertEqual([record for record in exported if "deleted" in record], records[:1])
 
 
 class UserDeletionTests(DeletionTest):
@@ -200,6 +240,15 @@ class UserDeletionTests(DeletionTest):
         self.assertEqual(self.ctl("users", "delete", "moving/ann", "--keep-sessions"), "User moving/ann is deleted.\n")
         self.add_user("moving")
         self.assertEqual(self.client("moving", "ann-0", clean=False).receive().topic, "all")
+
+    def test_the_delayed_messages_go_with_their_user_unless_the_sessions_stay(self):
+        for user in "ann", "bob", "eve":
+            self.add_user("timers", user)
+            self.assertEqual(self.client("timers", user=user).publish("$delayed/3600/door", user), 0)
+        self.ctl("users", "delete", "timers/ann")
+        self.ctl("users", "delete", "timers/bob", "--keep-sessions")
+        waiting = self.call(200, "GET", "/delayed?tenant=timers")["items"]
+        self.assertEqual(sorted(item["user"] for item in waiting), ["bob", "eve"])
 
     def test_the_api_reports_the_sessions_only_if_asked(self):
         for headers, status, body in ({}, 204, None), (

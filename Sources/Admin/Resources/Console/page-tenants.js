@@ -30,7 +30,7 @@ const countColumn = (title, page, read, format = count) =>
 const hasRecords = ({ users, bans, keys, hasRules }) => hasRules || users + bans + keys > 0;
 
 /** @param {Tenant} tenant */
-const canBeDeleted = (tenant) => !tenant.isBeingPurged
+const canBeDeleted = (tenant) => !tenant.isBeingPurged && !tenant.isDeleted
   && (["store", "implicit"].includes(tenant.source) || hasRecords(tenant));
 
 /** @param {PageContext} context */
@@ -39,8 +39,9 @@ export function tenantsPage({ query: { search = "" }, reload }) {
   const columns = [
     ["Name", ({ name }) => link("tenant", { tenant: name }, mono(name)), undefined,
       ({ name }) => name],
-    ["Origin", ({ source, isBeingPurged }) =>
-      (isBeingPurged ? badge("warn", "being purged") : badge(...sources[source])),
+    ["Origin", ({ source, isBeingPurged, isDeleted }) =>
+      (isBeingPurged || isDeleted ? badge("warn", isBeingPurged ? "being purged" : "deleted")
+        : badge(...sources[source])),
     undefined, ({ source }) => source],
     countColumn("Connections", "clients", (tenant) => tenant.connections),
     countColumn("In/s", "usage", (tenant) => tenant.rates?.messagesIn, compact),
@@ -91,7 +92,8 @@ function askToDelete(tenant, reload) {
     el("p", {}, `This deletes its stored settings, ${hasRules ? "its rules, " : ""}`,
       `${plural(users, "user")}, ${plural(bans, "ban")} and ${plural(keys, "API key")}. `,
       "It also disconnects its clients, and deletes its sessions with their queues, its retained "
-        + "and delayed messages, and its wills."),
+        + "and delayed messages, and its wills.",
+      name === "default" ? "" : " Its clients are refused until you add the tenant again."),
     input("Type the tenant's name to confirm", "confirmation", { required: true }),
   ], async ({ confirmation }) => {
     if (confirmation !== name) throw new Error(`type '${name}' to delete this tenant`);

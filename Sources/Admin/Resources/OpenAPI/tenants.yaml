@@ -69,8 +69,9 @@ operations:
     operationId: deleteTenant
     tags: [tenants]
     summary: Delete a tenant.
-    description: Delete its sinks, sources, streams and declared groups first. During a purge, the tenant's clients and
-      publishes are refused, and a request that stores a record for it gets 409.
+    description: Delete its sinks, sources, streams and declared groups first. Until PUT or PATCH creates the tenant
+      again, its clients and publishes are refused, and a request that stores a record for it gets 409. The tenant
+      default is refused only during its purge.
     parameters:
       name:
         description: The name of the tenant.
@@ -89,6 +90,19 @@ operations:
         hasETag: true
       204: Deleted.
     errors: [404, 409, 412, 504]
+
+  PUT /api/v1/tenants/{name}/deletion:
+    operationId: importTenantDeletion
+    tags: [tenants]
+    summary: Refuse a tenant that another cluster has deleted, until it is created again.
+    description: An import calls this. It deletes nothing, and a tenant that exists gets 409.
+    parameters:
+      name:
+        description: The name of the tenant.
+        pattern: ^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$
+    responses:
+      204: The tenant counts as deleted.
+    errors: [409, 429, 504]
 
   GET /api/v1/tenant-settings:
     operationId: listTenantSettings
@@ -154,6 +168,9 @@ schemas:
         minimum: 0
       isBeingPurged:
         description: Present while the data of the deleted tenant is being removed.
+      isDeleted:
+        description: Present if the tenant was deleted and not created again. After its purge, such a tenant is shown
+          only if the configuration file names it.
       revision:
         minimum: 1
         description: Absent if the tenant is not stored.

@@ -33,6 +33,9 @@ extension AccessChecker {
     func suppression(ofWillIn tenant: TenantSlot, of client: () -> ClientIdentity?) -> EventCause? {
         let name = services.tenants[tenant].pointee.name
         guard services.tenants.admits(name) else {
+            if services.tenants.isDeleted(name) {
+                return EventCause("the client's tenant was deleted")
+            }
             return EventCause("the client's tenant was removed", "tenancy.unknown")
         }
         guard let stored = services.options.configurationStore?.snapshot else { return nil }
@@ -53,6 +56,9 @@ extension AccessChecker {
         let (tenant, clientID) = (message.tenant, message.publisher)
         let cause = suppression(ofWillIn: tenant) { publisher(clientID, in: tenant, envelope) }
         if let cause { return (.willSuppressed, cause) }
+        if certificateBan(in: envelope, tenant)?.discardsWills == true {
+            return (.willSuppressed, .willDiscardedByBan)
+        }
         let judged =
             switch check(message, envelope, isDelayed: false) {
             case .decided(let decided): decided

@@ -28,7 +28,7 @@ struct LossSurvey {
 
     private func loss(of step: ImportPlan.Step) throws -> String? {
         let doubt: (String) -> Void = { warn("\(step.place): \($0)") }
-        if step.record.kind == .tenants, let tenant = step.record.tenant {
+        if step.record.stored is StoredTenant, let tenant = step.record.tenant {
             return try SettingsLoss(of: tenant, from: before, to: after, client, warn: doubt)
                 .first()
         }

@@ -29,7 +29,7 @@ package struct StoredChange: Equatable, Sendable {
     package let key: StoredKey
     /// Nil deletes the record.
     package let value: [UInt8]?
-    let condition: Condition
+    package let condition: Condition
     /// See `annotate`.
     var keepsRevision = false
 

@@ -20,7 +20,7 @@ extension StoredConfiguration {
         var existed: [Bool] = []
         for (index, change) in batch.enumerated() {
             let current = check.entry(of: change.key, in: self)
-            guard change.condition.holds(current?.revision), !isRefusedByPurge(change) else {
+            guard change.condition.holds(current?.revision), !isRefusedByDeletion(change) else {
                 return .conflict(index: index, revision: current?.revision)
             }
             guard check.add(change, replacing: current, in: self) else {
@@ -28,7 +28,10 @@ extension StoredConfiguration {
             }
             existed.append(current != nil)
         }
-        let effective = zip(batch, existed).filter { $0.value != nil || $1 }.map(\.0)
+        var effective = zip(batch, existed).filter { $0.value != nil || $1 }.map(\.0)
+        if version.remembersDeletedTenants {
+            effective += effective.compactMap(deletionChange(following:))
+        }
         commit(effective, annotates: version.annotatesRecords, write)
         return .applied(revision: revision, existed: existed)
     }
@@ -94,7 +97,8 @@ extension StoredConfiguration {
             case .client(let name), .user(let name): return name
             case .network, .certificate, nil: return nil
             }
-        case .tenant, .rules, .apiKey, .connector, .stream, .group, .restorePause: return nil
+        case .tenant, .rules, .apiKey, .connector, .stream, .group, .restorePause, .deletedTenant:
+            return nil
         }
     }
 
@@ -108,6 +112,7 @@ extension StoredConfiguration {
         case .ban:
             change.value.map { StoredBan(key: change.key, value: $0)?.origin == nil } ?? false
         case .purge: change.value != nil && self[.purge][key] == nil
+        case .deletedTenant: change.value != nil
         case .apiKey, .connector, .stream, .group, .restorePause: false
         }
     }
@@ -121,7 +126,9 @@ extension StoredConfiguration {
             Self.update(
                 &keyDigests, prefixCount: StoredAPIKey.digestBytes, key,
                 from: maps[kind.index][key], to: value)
-        case .tenant, .user, .rules, .connector, .stream, .group, .purge, .restorePause: break
+        case .tenant, .user, .rules, .connector, .stream, .group, .purge, .restorePause,
+            .deletedTenant:
+            break
         }
         if let value { maps[kind.index].put(key, value) } else { maps[kind.index].remove(key) }
     }

@@ -32,7 +32,9 @@ extension StoredConfiguration {
         switch kind {
         case .ban: Versioned<StoredBan>(pair)?.record.isLocked ?? true
         case .rules: Versioned<StoredRules>(pair)?.record.isLocked ?? true
-        case .tenant, .user, .apiKey, .connector, .stream, .group, .purge, .restorePause: false
+        case .tenant, .user, .apiKey, .connector, .stream, .group, .purge, .restorePause,
+            .deletedTenant:
+            false
         }
     }
 }

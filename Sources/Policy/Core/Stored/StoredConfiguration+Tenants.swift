@@ -6,7 +6,7 @@ extension StoredConfiguration {
         var found = Set(
             connectors.map(\.record).filter { !$0.isDeleted && $0.tenant.text >= start }
                 .map(\.tenant))
-        for kind in StoredKind.allCases {
+        for kind in StoredKind.allCases where kind != .deletedTenant {
             // The byte 1 skips all keys with the name before it; see `StoredKey`.
             var position = start.isEmpty ? [1] : Array(start.utf8)
             var left = limit

@@ -12,6 +12,7 @@ package enum StoredKind: UInt8, CaseIterable, Sendable {
     case group
     case purge
     case restorePause
+    case deletedTenant
 
     /// The position in `allCases`.
     var index: Int { Int(rawValue) - 1 }

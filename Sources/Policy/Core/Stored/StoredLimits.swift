@@ -33,7 +33,7 @@ package enum StoredLimits {
     ) -> Int {
         switch kind {
         case .tenant: TenantTable.maximumTenants
-        case .user, .purge: 10_000_000
+        case .user, .purge, .deletedTenant: 10_000_000
         case .rules: TenantTable.maximumTenants + 1
         case .ban: 100_000
         case .apiKey: 1_000

@@ -5,12 +5,13 @@ import Base
 ///
 /// It is stored in the batch that deletes the tenant or the user, and is deleted after the last of
 /// the data. Until then no client of that name may connect, and nothing can be stored for a purged
-/// tenant. A successor of the same name therefore never meets the old data.
+/// tenant. A successor of the same name therefore never meets the old data. Afterwards, a
+/// `StoredDeletedTenant` keeps the clients of a tenant out.
 package struct StoredPurge: StoredRecord {
     package static let kind = StoredKind.purge
 
     package let tenant: TenantName
-    /// Nil for the whole tenant. Of a user, only the persistent sessions are removed.
+    /// Nil for the whole tenant. Of a user, the sessions and the delayed messages are removed.
     package let user: String?
 
     package init(tenant: TenantName, user: String? = nil) {
@@ -43,20 +44,5 @@ extension StoredConfiguration {
     package func isPurging(_ tenant: TenantName, user: String? = nil) -> Bool {
         self[.purge].count > 0
             && self[.purge][StoredPurge(tenant: tenant, user: user).key.bytes] != nil
-    }
-
-    /// The first tenant for which a batch would store a record during that tenant's purge.
-    package func purgedTenant(in batch: [StoredChange]) -> TenantName? {
-        batch.first(where: isRefusedByPurge)?.key.tenant
-    }
-
-    /// The purge would delete such a record, or leave it to the next tenant.
-    func isRefusedByPurge(_ change: StoredChange) -> Bool {
-        guard change.value != nil, let tenant = change.key.tenant else { return false }
-        switch change.key.kind {
-        case .tenant, .user, .rules, .ban, .apiKey: return isPurging(tenant)
-        // A definition must be able to become a tombstone.
-        case .connector, .stream, .group, .purge, .restorePause: return false
-        }
     }
 }

@@ -15,6 +15,8 @@ package struct TenantTable: Sendable {
     private var defaults = TenantOverrides()
     private var configured: [TenantName: TenantOverrides] = [:]
     private var stored: [TenantName: TenantOverrides] = [:]
+    /// The tenants that have a `StoredDeletedTenant`. They do not count against `maximumTenants`.
+    private var deleted: Set<TenantName> = []
 
     package init() {}
 
@@ -54,7 +56,12 @@ package struct TenantTable: Sendable {
     }
 
     /// Returns whether a client of this tenant may connect.
-    package func admits(_ tenant: TenantName) -> Bool { acceptsUnknown || isKnown(tenant) }
+    package func admits(_ tenant: TenantName) -> Bool {
+        (acceptsUnknown || isKnown(tenant)) && (deleted.isEmpty || !isDeleted(tenant))
+    }
+
+    /// Whether a tenant was deleted and not created again, whatever the configuration file says.
+    package func isDeleted(_ tenant: TenantName) -> Bool { deleted.contains(tenant) }
 
     /// Returns the settings that the API stored for a tenant.
     package func storedOverrides(of tenant: TenantName) -> TenantOverrides? { stored[tenant] }
@@ -102,6 +109,11 @@ package struct TenantTable: Sendable {
         epoch += 1
     }
 
+    /// Takes a tenant's deletion, or its end, from the replicated configuration.
+    mutating func setDeleted(_ isDeleted: Bool, for tenant: TenantName) {
+        if isDeleted { deleted.insert(tenant) } else { deleted.remove(tenant) }
+    }
+
     /// The sorted names of the tenants whose settings may differ from those in `other`.
     func names(differingFrom other: TenantTable) -> [TenantName] {
         let all = Set(configured.keys).union(stored.keys).union(other.configured.keys)
@@ -122,6 +134,7 @@ package struct TenantTable: Sendable {
         var table = self
         table.configured = configured[tenant].map { [tenant: $0] } ?? [:]
         table.stored = stored[tenant].map { [tenant: $0] } ?? [:]
+        table.deleted = isDeleted(tenant) ? [tenant] : []
         return table
     }
 }

@@ -39,6 +39,8 @@ package struct AccessInspector: Sendable {
         if !isCertified, !hasPrefix, hasExternalLogins || rule.fromCertificate != .none {
             return (tenant, false)
         }
+        // The next tenant of that name must not see the refusals of the former one's clients.
+        if stored.isDeleted(tenant) { return (tenant, false) }
         let isUser =
             stored.fingerprint(of: principal.user, in: tenant) != nil
             || isInPasswordFile(name)

@@ -161,6 +161,7 @@ package final class ConfigurationStore: Sendable {
             let needsHelper =
                 state.isPreparing || old[.rules] != configuration.revisions[.rules]
                 || old[.tenant] != configuration.revisions[.tenant]
+                || old[.deletedTenant] != configuration.revisions[.deletedTenant]
             view.rules = state.view.rules
             defer { state.isPreparing = needsHelper }
             if needsHelper { state.pending = view }
@@ -180,6 +181,9 @@ package final class ConfigurationStore: Sendable {
                 ? old.rules : StoredRuleTables(view.configuration, reusing: old.rules)
             if revisions[.tenant] != old.configuration.revisions[.tenant] {
                 tenants.replaceStored(view.configuration.tenantChanges(since: old.configuration))
+            }
+            if revisions[.deletedTenant] != old.configuration.revisions[.deletedTenant] {
+                tenants.replaceDeleted(view.configuration.deletionChanges(since: old.configuration))
             }
             install(view)
         }

@@ -66,12 +66,7 @@ extension ConnectionHandler {
     func checkTenantRules(_ principal: Principal, _ session: SessionHandle) {
         guard var packet = session.pointee.cold?.handshake.packet else { return }
         guard services.tenants.admits(principal.tenant) else {
-            var cause = EventCause(
-                "the tenant \(principal.tenant.text) is not configured", "tenancy.unknown=refuse")
-            if packet.namesTenant(of: principal) { cause.options += ["tenancy.fromUsername=true"] }
-            services.refuseConnect(
-                session, .notAuthorized, .channel(.notAuthorizedClient), because: cause)
-            return
+            return refuseTenant(of: principal, packet, session)
         }
         guard
             services.tenants.hasRoom(for: principal.tenant),
@@ -116,6 +111,22 @@ extension ConnectionHandler {
         } else {
             checkConnectionQuotas(session)
         }
+    }
+
+    /// The refusal is not booked to the tenant, whose successor must not see it.
+    @inline(never)
+    private func refuseTenant(
+        of principal: Principal, _ packet: ConnectPacket, _ session: SessionHandle
+    ) {
+        var cause = EventCause(
+            "the tenant \(principal.tenant.text) is not configured", "tenancy.unknown=refuse")
+        if packet.namesTenant(of: principal) { cause.options += ["tenancy.fromUsername=true"] }
+        if services.tenants.isDeleted(principal.tenant) {
+            CoverageMark.deletedTenantRefused.reach()
+            cause = EventCause(StoredDeletedTenant.refusal(for: principal.tenant))
+        }
+        services.refuseConnect(
+            session, .notAuthorized, .channel(.notAuthorizedClient), because: cause)
     }
 
     /// Reports, once per tenant and worker, that a `/` in a user name has placed a client in a

@@ -89,6 +89,9 @@ struct TenantRegistry: ~Copyable {
     /// Whether the configuration allows clients of this tenant.
     func admits(_ name: TenantName) -> Bool { store.admits(name) }
 
+    /// Whether the tenant was deleted and not created again. It is not admitted then.
+    func isDeleted(_ name: TenantName) -> Bool { store.isDeleted(name) }
+
     /// Whether the operator has configured this tenant.
     func isKnown(_ name: TenantName) -> Bool { store.isKnown(name) }
 

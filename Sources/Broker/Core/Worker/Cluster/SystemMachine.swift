@@ -51,7 +51,9 @@ package final class SystemMachine: RangeMachine {
         // The empty result of a malformed batch is no valid outcome.
         guard let batch = try? StoredChange.decode(command, &reader),
             position.version.hasConnectors || !batch.contains(where: { $0.key.kind == .connector }),
-            position.version.hasStreams || !batch.contains(where: { $0.key.kind == .stream })
+            position.version.hasStreams || !batch.contains(where: { $0.key.kind == .stream }),
+            position.version.remembersDeletedTenants
+                || !batch.contains(where: { $0.key.kind == .deletedTenant })
         else { return }
         let outcome = change {
             $0.apply(batch, in: position.version) { Self.write($0, $1, output) }
