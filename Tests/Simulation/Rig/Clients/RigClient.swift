@@ -364,7 +364,7 @@ package final class RigClient {
         switch packet {
         case .connack(let packet):
             connack = packet
-            if let watched { rig.deliveryChecker?.recordConnack(on: watched) }
+            if let watched { rig.deliveryChecker?.record(packet, at: self, on: watched) }
             report(.connect, packet.reasonCode)
         case .publish(let packet): handle(packet, bytes, place)
         case .acknowledgement(let type, let packet): handle(type, packet)

@@ -14,7 +14,8 @@ import Policy
 /// | beyond the quota for fan-out | the trait |
 ///
 /// The policy is the one that the client's node had in the turn in which it wrote the message. The
-/// checker calls none of the product's rules.
+/// checker calls none of the product's rules. It also fails the run if a client logs in between the
+/// purge of its tenant and the creation of the next one.
 final class DeliveryChecker {
     /// A PUBLISH as it was on the wire, with its alias resolved.
     struct Delivery {
@@ -52,6 +53,8 @@ final class DeliveryChecker {
 
     /// The traits that have made a difference to some delivery.
     private(set) var reached: Set<Trait> = []
+    /// The tenants whose purge has finished, and that nobody has begun to create again.
+    var deletedTenants: Set<TenantName> = []
     private unowned let world: World
     private var publications: [TenantName: [String: Publication]] = [:]
     private var open: [Open] = []
@@ -83,13 +86,20 @@ final class DeliveryChecker {
     func watch(_ packet: ConnectPacket, of client: RigClient, as user: String, to worker: Int)
         -> WatchedConnection
     {
-        WatchedConnection(
+        let connection = WatchedConnection(
             packet, user: user, to: worker, of: world.rig,
             earlierGrants: world.services.callback.grantCount(of: client))
+        connection.followsDeletion = deletedTenants.contains(client.tenant)
+        return connection
     }
 
-    func recordConnack(on connection: WatchedConnection) {
+    func record(_ connack: ConnackPacket, at client: RigClient, on connection: WatchedConnection) {
         connection.connackRevision = revision(of: connection)
+        if !connack.reasonCode.isFailure, connection.followsDeletion,
+            deletedTenants.contains(client.tenant)
+        {
+            world.fail("\(client.tenant): \(client.clientID) logged in to a deleted tenant")
+        }
     }
 
     private func revision(of connection: WatchedConnection) -> UInt64 {

@@ -5,6 +5,8 @@ final class WatchedConnection {
     let node: Int
     let restartCount: Int
     let user: String
+    /// Whether its tenant was deleted, with its purge finished, when its CONNECT was sent.
+    var followsDeletion = false
     let isClean: Bool
     let properties: ConnectProperties
     /// The revisions of its node between which its CONNECT was handled.

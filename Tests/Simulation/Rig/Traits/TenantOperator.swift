@@ -8,6 +8,8 @@ import Queues
 struct TenantOperator {
     /// One attempt of a purge works for this long.
     private static let purgeTime = Duration.seconds(5)
+    /// A tenant stays deleted for a time in this range, in which its clients keep reconnecting.
+    private static let deletedMilliseconds = 500...2_000
     /// The user whom the actions on one user concern.
     static let firstUser = Visitor.userPrefix + "0"
 
@@ -107,13 +109,19 @@ struct TenantOperator {
         visitors?.excuse(owners, until: world.now)
     }
 
-    /// Without a user, it deletes the tenant. The clients come back, as new ones of the same names.
+    /// Without a user, it deletes the tenant and creates it again. The clients come back, as new
+    /// ones of the same names.
     private func delete(user: String?) {
         let purge = StoredPurge(tenant: tenant, user: user)
         let ended = readers.filter { user == nil || $0.client.user == user }
         let actors = user == nil ? visitors?.actors ?? [] : ended.map(\.actor)
         for actor in actors { actor.mayLoseSession = true }
         world.purge(purge) { revision in
+            let isRemembered = world.members.allSatisfy { node in
+                world.rig.rigWorkers[world.rig.workers(of: node)].allSatisfy {
+                    $0.worker.sendBuffer.versions.active.remembersDeletedTenants
+                }
+            }
             world.retry("the end of a purge") {
                 let result = world.operate {
                     var run = PurgeRun(purge, revision: revision, $0, time: Self.purgeTime)
@@ -121,9 +129,30 @@ struct TenantOperator {
                 }
                 return (try? result.get()) == true
             }
+            guard user == nil else { return }
+            // The action `quota` creates its tenant whenever it stores the settings.
+            if isRemembered, workload != .fleet || !world.scenario.has(.quota) { stayDeleted() }
+            world.store(StoredTenant(name: tenant, settings: TenantOverrides()))
         }
         for actor in actors { actor.forgetSession() }
         reconnect(ended)
+    }
+
+    /// Checks that no client logs in, and that the next tenant would inherit no data.
+    private func stayDeleted() {
+        let purged = world.insist(on: "the configuration") { try $0.currentConfiguration() }
+        world.awaitRevision(purged?.revision ?? 0)
+        world.rig.deliveryChecker?.deletedTenants.insert(tenant)
+        let span = Self.deletedMilliseconds
+        world.wait(min(span.lowerBound + action.length, span.upperBound))
+        let purge = StoredPurge(tenant: tenant)
+        let survey = world.insist(on: "a survey of \(tenant)") { try PurgeSurvey(purge, $0) }
+        if let data = survey?.data {
+            world.expect(
+                data.sessions + data.backlogs + data.retainedMessages + data.delayedMessages == 0,
+                "\(tenant): the next tenant would inherit \(data)")
+        }
+        world.rig.deliveryChecker?.deletedTenants.remove(tenant)
     }
 
     /// Excuses what was sent before these have their subscriptions on a new connection.
