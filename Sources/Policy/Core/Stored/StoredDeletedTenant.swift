@@ -31,7 +31,7 @@ package struct StoredDeletedTenant: StoredRecord {
 
     /// Why a client or a record of a deleted tenant is refused, with the remedy.
     package static func refusal(for tenant: TenantName) -> String {
-        "tenant '\(tenant)' was deleted; to use the name again, run `apus ctl tenants set \(tenant)`"
+        "tenant '\(tenant)' was deleted; create it again with `apus ctl tenants set \(tenant)`"
     }
 }
 
