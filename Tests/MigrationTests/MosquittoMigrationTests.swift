@@ -255,6 +255,15 @@ import Testing
         #expect(String(decoding: rules, as: UTF8.self).contains(##""$share/g/a/#" literal=yes"##))
     }
 
+    @Test("a user of dynamic security may have a colon in its name")
+    func colonInName() throws {
+        let json = Self.dynamicSecurity.replacing("\"ann\"", with: "\"north:pump7\"")
+        let options = "plugin /lib/mosquitto_dynamic_security.so\nplugin_opt_config_file /roles"
+        let file = try migrate(options, files: ["roles": json]).output.files["passwd"] ?? []
+        let users = try PasswordTable(file, path: "passwd").entries.keys.map(\.text)
+        #expect(users.sorted() == ["bob", "north:pump7"])
+    }
+
     @Test("dynamic security keeps its users, groups and priorities")
     func roles() throws {
         let options = "plugin /lib/mosquitto_dynamic_security.so\nplugin_opt_config_file /roles"

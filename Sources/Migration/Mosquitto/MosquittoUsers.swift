@@ -67,11 +67,11 @@ struct MosquittoUsers {
         var iterationsLeft = searchIterationsMax
         let kept = lines.filter { line in
             // The caller reports a malformed line.
-            guard let (name, hash) = line.text.cut(at: ":"),
-                let flaw = flaw(of: hash.trimmed, &iterationsLeft)
+            guard let (name, hash) = PasswordTable.split(line.text),
+                let flaw = flaw(of: hash, &iterationsLeft)
             else { return true }
             shutOut.add(
-                "\(source.path): the user \(name.trimmed.quotedForJSON) is left out, because "
+                "\(source.path): the user \(name.quotedForJSON) is left out, because "
                     + "mosquitto accepts no \(flaw); to use it, set a password with 'apus passwd'")
             return false
         }

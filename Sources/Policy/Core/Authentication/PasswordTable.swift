@@ -50,15 +50,20 @@ package struct PasswordTable: Equatable, Sendable {
         }
     }
 
+    /// Separates `user:hash` at the last colon, because only the user may contain one.
+    package static func split(_ line: String) -> (user: String, hash: String)? {
+        guard let (head, tail) = line.cut(atLast: ":"), !head.isEmpty else { return nil }
+        return (head.trimmed, tail.trimmed)
+    }
+
     /// Error messages never repeat the text after a colon, which may be a password. Without a
     /// hash after it, the colon may itself be part of a password.
     private static func parse(
         _ line: TextLine, remedy: String
     ) throws(PolicyFileError) -> (user: String, entry: PasswordEntry) {
-        guard let (head, tail) = line.text.cut(atLast: ":"), !head.isEmpty else {
+        guard let (user, hash) = split(line.text) else {
             throw line.error("has no 'user:' before the password", remedy)
         }
-        let (user, hash) = (head.trimmed, tail.trimmed)
         try line.checkUnquotable(user)
         if let entry = PasswordEntry(text: hash) { return (user, entry) }
         throw line.error(
@@ -86,7 +91,7 @@ package struct PasswordTable: Equatable, Sendable {
     ) throws(PolicyFileError) -> (bytes: [UInt8], existed: Bool) {
         try EntryLines.edit(
             bytes, path: path, name: user, line: entry.map { "\(user):\($0.text)" },
-            nameOf: { $0.cut(atLast: ":")?.head })
+            nameOf: { split($0)?.user })
     }
 
     /// Returns the reason why a name cannot be stored in a password file, or nil if the name is
