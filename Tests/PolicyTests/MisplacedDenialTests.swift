@@ -13,7 +13,7 @@ struct MisplacedDenialTests {
     }
 
     @Test(
-        "a denial of a part of an earlier permission is found",
+        "an idle denial that overlaps an earlier permission is found",
         arguments: [
             "allow publish,subscribe a/#; deny subscribe a/secret/# user=guest",
             "allow publish,subscribe a/#; deny publish,subscribe # user=guest",
@@ -26,6 +26,17 @@ struct MisplacedDenialTests {
             "allow subscribe #; deny subscribe # literal=yes",
             "allow connect client=pump-*; deny connect client=pump-7",
             "allow subscribe $share/g/#; deny subscribe $share/g/a",
+            "allow publish a/# listener=tcp; deny publish a/b",
+            "allow publish a/# user=ann; deny publish a/b",
+            "allow publish a/b user=guest; deny publish,subscribe # user=guest",
+            "allow publish a/# user=bob; deny publish a/# user=bob",
+            "allow publish a/# user=bob; deny publish a/# user=bob,eve",
+            "allow publish a/# user=bob; deny publish a/# client=phone",
+            "allow publish a/# user=b*; deny publish # user=bob",
+            "allow publish a/b qos=1; deny publish a/# qos=1",
+            "allow publish a/#; deny publish a/#",
+            "allow publish,subscribe #; deny publish,subscribe #",
+            "allow connect user=bob; deny connect user=bob",
         ])
     func misplaced(text: String) throws {
         let found = MisplacedDenial.all(in: try Self.table(text))
@@ -40,11 +51,8 @@ struct MisplacedDenialTests {
             "allow publish,subscribe a/#; deny publish,subscribe #",
             "allow publish,subscribe a/#; deny publish #; deny subscribe #",
             "allow subscribe a $SYS/#; deny subscribe #",
-            "allow publish a/b user=guest; deny publish,subscribe # user=guest",
-            "allow publish a/# user=ann; deny publish a/b",
             "allow subscribe #; deny subscribe %c/secret; allow subscribe $app/#",
             "allow publish #; deny publish +/secret; allow publish $app/#",
-            "allow publish a/# listener=tcp; deny publish a/b",
             "allow publish a/+/x; deny publish a/b/#; allow publish a/#",
             "allow publish a/#; deny publish b/# user=guest",
             "allow publish a/# qos=0; deny publish a/b qos=1",
@@ -54,6 +62,12 @@ struct MisplacedDenialTests {
             "allow subscribe #; deny subscribe $SYS/#",
             "allow subscribe #; deny subscribe $share/g/#",
             "allow subscribe a/#; deny subscribe # literal=yes",
+            "allow publish a/# user=bob; deny publish a/#",
+            "allow publish,subscribe # user=admin; deny publish,subscribe #",
+            "allow publish a/# user=bob; deny publish a/# user=eve",
+            "allow publish a/b user=bob; deny publish a/# user=bob; allow publish #",
+            "allow connect client=%u; deny connect",
+            "allow subscribe $share/g/# user=ann; deny subscribe $share/g/#",
         ])
     func harmless(text: String) throws {
         #expect(MisplacedDenial.all(in: try Self.table(text)).isEmpty)

@@ -1,11 +1,11 @@
 import Base
 
-/// A `deny` rule that changes no decision, although it aims at a part of an earlier `allow` rule:
-/// the two overlap, the permission applies to all clients of the denial, and the denial does not
-/// cover the whole permission. Its author believes that it takes something away.
+/// A `deny` rule that changes no decision, although it overlaps an earlier `allow` rule. Its author
+/// believes that it takes something away.
 ///
-/// Other idle denials, such as a final one of everything, mislead nobody. When in doubt, and beyond
-/// `AccessTable.overruledWorkMax`, the search finds nothing.
+/// A denial that has no condition and is strictly wider than the permission, such as a final one of
+/// everything, misleads nobody. When in doubt, and beyond `AccessTable.overruledWorkMax`, the
+/// search finds nothing.
 package struct MisplacedDenial: Sendable {
     /// Bounds the length of an error.
     private static let linesShownMax = 20
@@ -89,9 +89,7 @@ package struct MisplacedDenial: Sendable {
             guard budget > 0 else { return nil }
             let earlier = rules.prefix { $0.line < denial.line }
             budget -= earlier.count
-            let related = earlier.filter {
-                $0.appliesToClients(of: denial) && $0.appliesAtListeners(of: denial)
-            }
+            let related = earlier.filter { denial.withConditions(of: $0) != nil }
             let parts = denial.parts
             let work = related.reduce(0) { $0 + $1.size } * denial.size
             guard work <= budget else { return nil }
@@ -115,8 +113,12 @@ package struct MisplacedDenial: Sendable {
             return open.contains(where: \.namesPrefix) ? nil : (target.line, open)
         }
 
-        /// Whether the denial covers the whole permission, which is then an exception to it.
+        /// Whether the denial has no condition, and covers more than the whole permission, which is
+        /// then an exception to it.
         private func closes(_ denial: AccessRule, _ permission: AccessRule) -> Bool {
+            guard denial.isUnconditional,
+                !denial.parts.allSatisfy({ permission.covers($0, in: .apus) })
+            else { return false }
             if denial.isCatchAll { return closedActions.contains(permission.actions) }
             return permission.parts.allSatisfy { part in
                 var substituted = part
@@ -128,6 +130,10 @@ package struct MisplacedDenial: Sendable {
 }
 
 extension AccessRule {
+    fileprivate var isUnconditional: Bool {
+        conditionCount == 0 && qosMask == Self.everyQoS && retain == nil && !isLiteral
+    }
+
     fileprivate var isCatchAll: Bool { !isAllowing && deniesEverything && !isLiteral }
 
     fileprivate var mayAllowDollarTopics: Bool {
@@ -137,9 +143,9 @@ extension AccessRule {
     /// Whether this permission matches something that a part of a denial matches.
     fileprivate func allowsSome(of part: AccessRule) -> Bool {
         if covers(part, in: .apus) { return true }
-        guard let denied = part.filters.first, !part.isLiteral, !part.namesPrefix else {
-            return false
-        }
+        // The search has already compared the clients.
+        guard let denied = part.filters.first else { return actions.contains(part.actions) }
+        guard !part.isLiteral, !part.namesPrefix else { return false }
         return parts.contains { own in
             own.actions == part.actions && !own.namesPrefix
                 && own.filters.contains { $0.allowsSome(of: denied, for: part.actions) }
