@@ -22,9 +22,16 @@ struct IdentityReader: Sendable {
     }
 
     func identity(in document: ExactJSON) throws(AuthenticationRefusal) -> ExternalIdentity {
+        var identity = try owner(of: document)
+        identity.rules = try rules(document)
+        return identity
+    }
+
+    /// Only the user and the tenant.
+    func owner(of document: ExactJSON) throws(AuthenticationRefusal) -> ExternalIdentity {
         ExternalIdentity(
             method: source == .token ? .token : .service, user: try user(document),
-            tenant: try tenant(document), rules: try rules(document))
+            tenant: try tenant(document))
     }
 
     private func user(_ document: ExactJSON) throws(AuthenticationRefusal) -> String? {

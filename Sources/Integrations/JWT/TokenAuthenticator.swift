@@ -85,12 +85,25 @@ final class TokenAuthenticator: Authenticator {
     ) async -> AuthenticationResult {
         do throws(AuthenticationRefusal) {
             let source = try await signer(of: token).source
-            let now = wallTime()
-            return .accepted(
-                try TokenClaims(verified: token).identity(options, now: now)
-                    .principal(source: source, subject: "the token", request, rule, now: now))
+            return .accepted(try principal(of: TokenClaims(verified: token), source, request))
         } catch {
             return Self.refused(error)
+        }
+    }
+
+    /// A refusal names the token's owner, for which the valid signature vouches.
+    private func principal(
+        of claims: TokenClaims, _ source: UInt64, _ request: AuthenticationRequest
+    ) throws(AuthenticationRefusal) -> Principal {
+        let (now, subject) = (wallTime(), "the token")
+        do throws(AuthenticationRefusal) {
+            return try claims.identity(options, now: now)
+                .principal(source: source, subject: subject, request, rule, now: now)
+        } catch {
+            var refusal = error
+            refusal.principal = try? claims.owner(options)?
+                .principal(source: source, subject: subject, request, rule, now: now)
+            throw refusal
         }
     }
 

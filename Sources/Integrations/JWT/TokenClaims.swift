@@ -42,6 +42,11 @@ struct TokenClaims {
         return identity
     }
 
+    /// The user and the tenant that the token names, even if it is not acceptable.
+    func owner(_ options: JWTConfiguration) -> ExternalIdentity? {
+        try? IdentityReader(fields: options.claims, source: .token).owner(of: values)
+    }
+
     /// RFC 7519, section 4.1.3: a token that names an audience is for that audience only.
     private func checkAudience(_ accepted: [ExactName]) throws(AuthenticationRefusal) {
         let named = try claim("aud", \.texts, "a list of strings")?.map { ExactName($0) }

@@ -2,9 +2,15 @@ import Base
 import NodeSetup
 import Policy
 
-/// Reads the secret and the public keys of `authentication.jwt`.
+/// Reads the secrets and the public keys of `authentication.jwt`.
 enum TokenKeyFiles {
     static let secretBytesMin = 32
+    /// A token with a wrong signature is checked against each secret.
+    private static let secretsMax = 8
+    private static let base64Remedy = "correct it, or remove authentication.jwt.secretEncoding"
+    private static let joiningRemedy =
+        "if the lines are a single secret, write it as one line of base64, and set "
+        + "authentication.jwt.secretEncoding: base64"
 
     static func read(_ options: JWTConfiguration, warn: (String) -> Void) throws(PolicyFileError)
         -> [TokenKey]
@@ -14,23 +20,58 @@ enum TokenKeyFiles {
         return keys
     }
 
-    /// An issuer may sign with the file's bytes, or with the line that an editor shows. If these
-    /// differ, each is a key.
     private static func secrets(_ options: JWTConfiguration, warn: (String) -> Void)
         throws(PolicyFileError) -> [TokenKey]
     {
-        let path = options.secretFile
+        let (path, encoding) = (options.secretFile, options.secretEncoding)
         let bytes = try PolicyFiles.bytes(path)
-        let text = SecretFile.text(bytes)
-        try checkIsNoKey(text, path)
+        try checkIsNoKey(SecretFile.text(bytes), path)
+        if encoding == .base64, let whole = Base64.decodeLeniently(SecretFile.text(bytes)) {
+            try checkIsNoKey(whole, path)
+        }
+        guard SecretFile.lineCount(bytes) > 1 else {
+            return try onlySecret(bytes, path, encoding, warn: warn)
+        }
+        let lines = try TextFile.entries(bytes, path: path)
+        guard (1...secretsMax).contains(lines.count) else {
+            throw PolicyFileError(
+                path: path, problem: "has \(lines.count) secrets",
+                remedy: "write 1 to \(secretsMax), one on each line; \(joiningRemedy)")
+        }
+        let keys = try lines.map { line throws(PolicyFileError) in try secret(on: line, encoding) }
+        warn(
+            "\(path): each line is a secret of its own, except for comments; remove an old secret "
+                + "when its tokens have expired; \(joiningRemedy)")
+        return keys
+    }
+
+    private static func secret(on line: TextLine, _ encoding: JWTConfiguration.SecretEncoding)
+        throws(PolicyFileError) -> TokenKey
+    {
+        let text = Array(line.text.utf8)
+        guard let secret = encoding == .base64 ? Base64.decodeLeniently(text) : text else {
+            throw line.error("is not base64", base64Remedy)
+        }
+        try checkIsNoKey(secret, line.path)
+        guard secret.count >= secretBytesMin else {
+            throw line.error(
+                "the secret has \(secret.count) bytes, and needs at least \(secretBytesMin)",
+                "write one secret on each line; \(joiningRemedy)")
+        }
+        return TokenKey(.secret(secret))
+    }
+
+    /// An issuer may sign with the file's bytes, or with the line that an editor shows. If these
+    /// differ, each is a key.
+    private static func onlySecret(
+        _ bytes: [UInt8], _ path: String, _ encoding: JWTConfiguration.SecretEncoding,
+        warn: (String) -> Void
+    ) throws(PolicyFileError) -> [TokenKey] {
         var secrets = SecretFile.readings(bytes)
-        if options.secretEncoding == .base64 {
-            guard let decoded = Base64.decodeLeniently(text) else {
-                throw PolicyFileError(
-                    path: path, problem: "is not base64",
-                    remedy: "correct it, or remove authentication.jwt.secretEncoding")
+        if encoding == .base64 {
+            guard let decoded = Base64.decodeLeniently(SecretFile.text(bytes)) else {
+                throw PolicyFileError(path: path, problem: "is not base64", remedy: base64Remedy)
             }
-            try checkIsNoKey(decoded, path)
             secrets = [decoded]
         }
         let keys = secrets.filter { $0.count >= secretBytesMin }.map { TokenKey(.secret($0)) }

@@ -244,13 +244,28 @@ class ProviderTests(ServiceTest):
             exact = saved[:-2] if saved.endswith(b"\r\n") else saved.removesuffix(b"\n")
             self.assertEqual([self.login(password=token(key)) for key in (SECRET, exact)], [0, 0], name)
         binary = b"\xff\xfe" + bytes(range(188, 256))
-        for saved in [binary, base64.encodebytes(binary), base64.urlsafe_b64encode(binary).rstrip(b"=")]:
+        for saved in [binary, base64.b64encode(binary) + b"\r\n", base64.urlsafe_b64encode(binary).rstrip(b"=")]:
             self.use(saved, secretEncoding="plain" if saved == binary else "base64")
             self.assertEqual(self.login(password=token(binary)), 0)
         self.assertEqual(self.login(password=token(saved)), BAD_PASSWORD)
         self.assert_check_fails(
             "is not base64", "authentication.order=jwt", "authentication.jwt.secretEncoding=base64",
             f"authentication.jwt.secretFile={self.cluster.write('bad', 's3cret!' * 8)}")
+
+    def test_a_secret_is_rotated_through_a_second_line(self):
+        new = "n" * 32
+        self.use(SECRET + "\n")
+        client = self.connect(self.node, password=token())
+        self.use(f"# This comment has more than 32 bytes.\n{SECRET}\r\n{new}\n")
+        keys = (SECRET, new, "# This comment has more than 32 bytes.")
+        self.assertEqual([self.login(password=token(key)) for key in keys], [0, 0, BAD_PASSWORD])
+        self.assertTrue(client.is_connected())
+        self.use(new)
+        self.assertEqual(client.wait_closed(), NOT_AUTHORIZED)
+        wrapped = self.cluster.write("wrapped", base64.encodebytes(bytes(range(70))))
+        self.assert_check_fails(
+            "write it as one line of base64", "authentication.order=jwt", "authentication.jwt.secretEncoding=base64",
+            f"authentication.jwt.secretFile={wrapped}")
 
     def test_public_keys_in_each_form_verify_tokens_and_are_no_secrets(self):
         certificate = self.cluster.certificate()

@@ -151,6 +151,21 @@ class KeyFileTests(harness.ClusterTest):
         self.assertEqual(client.wait_closed(), NOT_AUTHORIZED)
         self.assertGreater(time.time(), expiry - 0.05)
         self.assertEqual(watcher.receive().payload, b"x")
+        harness.wait_until(lambda: "LOGIN_EXPIRED" in self.node.log)
+
+    def test_a_refused_token_is_booked_to_its_tenant_only_if_its_signature_is_valid(self):
+        refused = {"late": token(tenant="acme", exp=1), "foreign": token(tenant="acme", aud="other"),
+                   "forged": token("f" * 64, tenant="acme", exp=1)}
+        for name, password in refused.items():
+            self.assertEqual(self.node.login(name, password=password), BAD_PASSWORD)
+
+        def booked():
+            items = self.node.api("GET", "/refusals").json["items"]
+            found = {one.get("clientID"): (one["tenant"], one.get("user")) for one in items}
+            return refused.keys() <= found.keys() and found
+        found = harness.wait_until(booked)
+        self.assertEqual([found["late"], found["foreign"]], [("acme", "ann")] * 2)
+        self.assertNotEqual(found["forged"][0], "acme")
 
     def test_a_denied_will_is_not_published_after_a_crash(self):
         for topic in ["wills/closed", "wills/open"]:

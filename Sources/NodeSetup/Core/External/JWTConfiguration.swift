@@ -61,11 +61,11 @@ package struct JWTConfiguration: Equatable, Sendable {
     private static let keyRows: [OptionRow<Self>] = [
         .text(
             "secretFile", \.secretFile, "a path", .reload,
-            "File with the shared secret of tokens signed with HMAC, at least 32 bytes. A final "
-                + "line break is not part of the secret."),
+            "File with the shared secrets of tokens signed with HMAC, one per line. Each has at "
+                + "least 32 bytes."),
         .choice(
             "secretEncoding", \.secretEncoding, .reload,
-            "With `base64`, the secret is the decoded content of `secretFile`."),
+            "With `base64`, each line of `secretFile` is decoded to get the secret."),
         .list(
             "publicKeyFiles", \.publicKeyFiles, "paths", .reload,
             "Public keys that verify tokens (RSA, ECDSA or Ed25519), as PEM, DER, base64, a JSON "

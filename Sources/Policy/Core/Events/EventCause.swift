@@ -20,6 +20,17 @@ public struct EventCause: Equatable, Sendable {
 
     /// The name under which the end of a banned client's connection is reported.
     package static let banName = "BANNED"
+    private static let loginExpiryName = "LOGIN_EXPIRED"
+
+    /// The token or the grant with which a connected client logged in has expired.
+    package static let loginExpired = EventCause(
+        "the login has expired; connect again with new credentials"
+    ).named(loginExpiryName)
+
+    /// The name that replaces `KICKED` as the reason for the end of a connection.
+    var disconnectName: String? {
+        eventName == Self.banName || eventName == Self.loginExpiryName ? eventName : nil
+    }
 
     package static func ban(_ text: String, option: String? = nil) -> EventCause {
         var cause = EventCause(text).named(banName)

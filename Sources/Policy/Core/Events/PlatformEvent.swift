@@ -189,7 +189,7 @@ extension PlatformEvent.Detail {
     /// Describes the end of an established connection, given the event that the log gets.
     package init(closedBy event: Event, cause: EventCause?) {
         let isLost = event == .disconnect(.byClient(withoutDisconnect: true))
-        let name = cause?.eventName == EventCause.banName ? EventCause.banName : event.kind.name
+        let name = cause?.disconnectName ?? event.kind.name
         self = .disconnected(
             reason: isLost ? "CONNECTION_LOST" : name,
             detail: (cause ?? event.standardCause)?.text ?? event.firstText)

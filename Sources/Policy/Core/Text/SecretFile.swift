@@ -26,6 +26,13 @@ package enum SecretFile {
         return lines[0]
     }
 
+    /// The number of lines that are not blank. Binary data has none.
+    package static func lineCount(_ bytes: [UInt8]) -> Int {
+        let text = TextFile.utf8(bytes)
+        return isBinary(text) || String(validating: text, as: UTF8.self) == nil
+            ? 0 : lines(text).count
+    }
+
     /// The first line with its spaces, for a password that is piped to a command.
     package static func firstLine(_ bytes: [UInt8], path: String) throws(PolicyFileError) -> String
     {

@@ -19,6 +19,6 @@ extension ConnectionHandler {
         guard expiry <= services.wallTime else { return armLoginExpiry(session) }
         services.disconnect(
             session, .notAuthorized, .disconnect(.kicked(kicker: "login expiry")),
-            because: EventCause("the login has expired; connect again with new credentials"))
+            because: .loginExpired)
     }
 }
