@@ -9,11 +9,13 @@ struct Deletion {
     /// The persistent sessions that were found, if the node has counted them.
     private let sessions: Int?
     private let isComplete: Bool
+    private let warnings: [String]
 
     init(_ path: APIPath, _ client: APIClient) throws(CtlError) {
         let preference = [("Prefer", "return=representation")]
         var state = try client.send(.delete, path, headers: preference).view(PurgeBody.self)
         sessions = state.sessions
+        warnings = state.json.warnings.map { "warning: " + $0 }
         var requests = 1
         // Without a count, a node or a range does not respond, which may last.
         while let revision = state.revision, state.sessions != nil, requests < Self.requestsMax {
@@ -42,6 +44,6 @@ struct Deletion {
         let note =
             "warning: the cluster is still removing the data, and refuses clients of that name "
             + "until it has finished; see `apus ctl cluster status` if that takes long"
-        return CtlReport(json: json, text: text, notes: isComplete ? [] : [note])
+        return CtlReport(json: json, text: text, notes: warnings + (isComplete ? [] : [note]))
     }
 }

@@ -102,13 +102,19 @@ struct RulesCommand: ParsableCommand {
 
     /// `apus ctl rules delete`.
     struct Delete: CtlSubcommand {
-        static let configuration = CommandConfiguration(abstract: "Delete a rule set.")
+        static let configuration = CommandConfiguration(
+            abstract: "Delete a rule set, which allows whatever only that set denies.")
 
         @OptionGroup var scope: ScopeOption
 
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             try client.send(.delete, scope.add(to: APIPath("rules")))
-            return .done("deleted", "The rule set")
+            var report = CtlReport.done("deleted", "The rule set")
+            report.notes = [
+                "warning: clients may now do everything that only these rules denied; to deny "
+                    + "everything instead, import the line 'default deny'"
+            ]
+            return report
         }
     }
 }

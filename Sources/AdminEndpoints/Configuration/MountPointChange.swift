@@ -35,7 +35,9 @@ struct MountPointChange {
 
     func warnings(_ client: AdminClient) async -> [String] {
         let listeners = (try? await ClusterListeners(client))?.names ?? []
-        return named.warnings(among: listeners, of: "the cluster")
+        let lifted = "MountPoints is now empty, so no prefix confines the tenant's clients"
+        return (!old.isEmpty && new.isEmpty ? [lifted] : [])
+            + named.warnings(among: listeners, of: "the cluster")
             + (await moves(listeners: listeners.isEmpty ? [""] : Array(listeners), client))
     }
 

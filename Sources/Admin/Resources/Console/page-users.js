@@ -104,12 +104,14 @@ function askToDelete({ tenant, name }, { reload }) {
     checkbox("Keep the sessions, because the user moves to another login method", "keepSessions"),
   ], async ({ keepSessions }) => {
     /** @type {API.Purge} */
-    const { complete, sessions } = await request("DELETE", `/users/${segment(name)}`,
+    const response = await request("DELETE", `/users/${segment(name)}`,
       { tenant, keepSessions: Boolean(keepSessions) }, undefined,
       { Prefer: "return=representation" });
+    const { complete, sessions } = response;
     const removed = sessions === undefined ? "" : ` Removed sessions: ${count(sessions)}.`;
     confirmChange(
-      `The user has been deleted.${complete ? removed : " Its sessions are being removed."}`);
+      `The user has been deleted.${complete ? removed : " Its sessions are being removed."}`,
+      response);
     reload();
   });
 }

@@ -31,6 +31,7 @@ operations:
     operationId: deleteRules
     tags: [rules]
     summary: Delete the stored rules of a tenant or of the whole cluster.
+    description: Clients may then do everything that only these rules deny.
     parameters:
       tenant: tenantOrCluster
     headers: [ifMatch]
