@@ -8,7 +8,8 @@ import Policy
 enum ClusterEndpoint {
     static let routes = [
         Route("GET /api/v1/cluster/nodes", .viewer, .cluster, list),
-        Route("POST /api/v1/cluster/init", .admin, .cluster, initialize),
+        Route("POST /api/v1/cluster/init", .admin, .cluster, initialize).neededEarly(
+            for: .bootstrap),
         Route("POST /api/v1/cluster/nodes/{node}/drain", .operator, .cluster, drain),
         Route("DELETE /api/v1/cluster/nodes/{node}/drain", .operator, .cluster, undrain),
         Route("POST /api/v1/cluster/nodes/{node}/leave", .admin, .cluster, leave),

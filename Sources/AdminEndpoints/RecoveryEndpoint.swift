@@ -6,7 +6,7 @@ import KV
 /// Recovers ranges that have permanently lost their majority.
 enum RecoveryEndpoint {
     static let routes = [
-        Route("POST /api/v1/cluster/recover", .admin, .cluster, recover)
+        Route("POST /api/v1/cluster/recover", .admin, .cluster, recover).neededEarly(for: .repair)
     ]
 
     private static let warning =

@@ -21,6 +21,8 @@ struct CustomAuthenticator: Authenticator {
     static func prepare(_ configuration: inout Configuration) {
         configuration.authentication.order = [.anonymous]
         configuration.authentication.anonymous = .everywhere
+        // The custom authenticator is a login method, which the other nodes must not undercut.
+        configuration.admin.protectsLogins = true
     }
 
     var methods: [String] { custom.methods }

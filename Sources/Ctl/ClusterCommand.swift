@@ -9,7 +9,7 @@ struct ClusterCommand: ParsableCommand {
         commandName: "cluster", abstract: "Show, configure, bootstrap or recover the cluster.",
         subcommands: [
             Status.self, Ranges.self, Replicas.self, Version.self, Finalize.self, Init.self,
-            Verify.self, Recover.self, Rebalance.self, Resume.self,
+            Verify.self, Recover.self, Rebalance.self, Resume.self, LoginRequirement.self,
         ])
 
     /// `apus ctl cluster status`.

@@ -17,6 +17,7 @@ final class AdminPorts: NodeService {
     private(set) var listeners: [(name: String, address: String)] = []
     private let configuration: Configuration
     private let state: AdminState
+    private let ownKey: OwnKey
     private let access: AccessControl
     private let adminGateway: AdminGateway
     private let certificates: CertificateStore
@@ -41,18 +42,17 @@ final class AdminPorts: NodeService {
             keys: keys, bodyBytesMax: configuration.admin.bodyBytesMax, process: control.forAPI,
             certificates: certificates.contexts,
             requestLimits: Self.requestLimits(DescriptorLoan(assembly.options)))
-        // The listeners open before the data directory, and must refuse requests from the start.
-        let (directory, isRequired) = (
-            configuration.dataDirectory, configuration.admin.protectsLogins
-        )
-        state.generatedKey = GeneratedKey(in: directory, isRequired: isRequired, creating: false)
-        guard configuration.generatesAPIKey else { return }
-        assembly.options.directoryIsReady = { [state] in
-            let key = GeneratedKey(in: directory, isRequired: true, creating: true)
-            state.generatedKey = key
+        ownKey = OwnKey(configuration, state, assembly.access.loginRequirement)
+        assembly.options.directoryIsReady = { [ownKey] in
+            guard let failure = ownKey.refresh()?.failure else { return }
+            log.write(.error, "the API accepts only stored keys: \(failure)")
+        }
+        assembly.loginsAreRequired = { [ownKey, requirement = access.loginRequirement] in
+            guard let key = ownKey.refresh(), !requirement.hasOwnLogins else { return }
             if let failure = key.failure {
-                log.write(.error, "the API accepts only stored keys: \(failure)")
+                return log.write(.error, "the API accepts only stored keys: \(failure)")
             }
+            log.write(.notice, StartLines.generatedKey(configuration, because: "the cluster"))
         }
     }
 
@@ -108,12 +108,11 @@ final class AdminPorts: NodeService {
     {
         // Old logins stay in force after a failed reload, and on a listener that needs a restart.
         let hasLogins = fresh.admin.protectsLogins || !access.inspector.isAnonymousOnly
-        let isNeeded = hasLogins && fileKeys.isEmpty && !listeners.isEmpty
-        let key = GeneratedKey(
-            in: configuration.dataDirectory, isRequired: hasLogins, creating: isNeeded)
-        state.generatedKey = key
-        guard isNeeded else { return nil }
-        if key.failure == nil { log.write(.notice, StartLines.generatedKey(configuration)) }
+        guard let key = ownKey.refresh(hasLogins: hasLogins, beside: fileKeys) else { return nil }
+        if key.failure == nil {
+            let owner = hasLogins ? "the node" : "the cluster"
+            log.write(.notice, StartLines.generatedKey(configuration, because: owner))
+        }
         return key.failure
     }
 

@@ -66,7 +66,7 @@ enum Serve {
         let report = NodeReport(node, assembly.options, admin)
         StartLines.write(
             log, configuration, report, assembly.certificates.warnings, node.pollerReason,
-            descriptorLimit)
+            descriptorLimit, requiresLogins: assembly.access.loginRequirement.isInForce)
         admin.control.monitor.start(listeners: report.listeners)
         ServeControl(written, node.handle, assembly, admin.control, log, systemd, reload).start()
         if let readyFile { try write(readyFile, report, node, log) }

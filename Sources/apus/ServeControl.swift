@@ -23,6 +23,8 @@ final class ServeControl: @unchecked Sendable {
     private let readAgain: @Sendable () -> ConfigurationDecoder.Outcome
     /// The effective configuration. Options that need a restart keep their original values.
     private var configuration: Configuration
+    /// The configuration of the last reload that succeeded completely, or of the start.
+    private var lastApplied: Configuration
     /// The turn count of each loop at the last watchdog check.
     private var turns: [UInt64] = []
 
@@ -32,6 +34,7 @@ final class ServeControl: @unchecked Sendable {
         _ readAgain: @escaping @Sendable () -> ConfigurationDecoder.Outcome
     ) {
         self.configuration = configuration
+        lastApplied = configuration
         self.node = node
         self.assembly = assembly
         self.admin = admin
@@ -138,8 +141,21 @@ final class ServeControl: @unchecked Sendable {
             log.write(.notice, notice)
             warnings.append(notice)
         }
+        for warning in accessWarnings(fresh) {
+            log.write(.warning, warning)
+            warnings.append(warning)
+        }
+        let hasFailed = results.contains { if case .reloadFailed = $0 { true } else { false } }
+        if !hasFailed { lastApplied = fresh }
         configuration.shutdown = fresh.shutdown
         return results
+    }
+
+    private func accessWarnings(_ fresh: Configuration) -> [String] {
+        let requiresLogins = assembly.access.loginRequirement.isInForce
+        let closed = requiresLogins ? StartLines.closedDefault(fresh) : nil
+        return LiftedRestrictions.all(from: lastApplied, to: fresh, requiresLogins: requiresLogins)
+            + [closed].compactMap { $0 }
     }
 
     /// Names the changed options that take effect only after a restart.

@@ -6,7 +6,8 @@ import NodeSetup
 enum StartLines {
     static func write(
         _ log: ProcessLog, _ configuration: Configuration, _ report: NodeReport,
-        _ certificateWarnings: [String], _ pollerReason: String?, _ descriptorLimit: UInt64
+        _ certificateWarnings: [String], _ pollerReason: String?, _ descriptorLimit: UInt64,
+        requiresLogins: Bool
     ) {
         log.write(
             .notice,
@@ -34,7 +35,8 @@ enum StartLines {
         for line in consoleLines(configuration, report) { log.write(.notice, line) }
         for line in AccessSummary.lines(configuration) { log.write(.notice, line) }
         if configuration.generatesAPIKey { log.write(.notice, generatedKey(configuration)) }
-        if !configuration.requiresAPIKey, missingHTTP(configuration) == nil {
+        if requiresLogins, let notice = closedDefault(configuration) { log.write(.warning, notice) }
+        if !configuration.requiresAPIKey, !requiresLogins, missingHTTP(configuration) == nil {
             log.write(
                 .notice,
                 "API: no key is required, so every process on this host is an administrator; set "
@@ -50,10 +52,23 @@ enum StartLines {
         }
     }
 
-    static func generatedKey(_ configuration: Configuration) -> String {
-        "the API and /metrics require a key, because the node has logins; it keeps a generated key "
-            + "in \(GeneratedKey.path(in: configuration.dataDirectory)). Give scripts and scrapers "
-            + "a key from 'apus ctl keys create'"
+    static func generatedKey(_ configuration: Configuration, because owner: String = "the node")
+        -> String
+    {
+        "the API and /metrics require a key, because \(owner) has logins; the node keeps a "
+            + "generated key in \(GeneratedKey.path(in: configuration.dataDirectory)). Give "
+            + "scripts and scrapers a key from 'apus ctl keys create'"
+    }
+
+    /// What a node without logins does in a cluster that requires them.
+    static func closedDefault(_ configuration: Configuration) -> String? {
+        guard !configuration.admin.protectsLogins,
+            configuration.listeners.contains(where: {
+                $0.kind.isForClients && configuration.hasDefaultMethod($0)
+            })
+        else { return nil }
+        return "anonymous clients are refused, because the cluster requires logins; set "
+            + "authentication.order, or run 'apus ctl cluster login-requirement --clear'"
     }
 
     /// Configuring an MQTT listener turns off the default HTTP listener, which is easy to miss.

@@ -23,7 +23,8 @@ final class Admission: Sendable {
         self.adminGateway = adminGateway
         self.state = state
         router = Router(routes)
-        gatekeeper = Gatekeeper(options, state: state, store: adminGateway.configuration)
+        gatekeeper = Gatekeeper(
+            options, state: state, store: adminGateway.configuration, adminGateway.loginRequirement)
     }
 
     func decide(_ head: RequestHead, from connection: ConnectionOrigin) -> Decision {

@@ -5,16 +5,21 @@ import Policy
 
 /// Identifies the caller of each request to one listener. Thread-safe.
 ///
-/// Whether a request needs a key depends only on this node's configuration, never on the stored
-/// keys. Creating a stored key therefore cannot lock the operator out, deleting one cannot open the
-/// API, and the decision needs no quorum.
+/// Whether a request needs a key depends on this node's configuration and on its
+/// `LoginRequirement`, never on the stored keys. Creating a stored key therefore cannot lock the
+/// operator out, and deleting one cannot open the API.
 struct Gatekeeper: Sendable {
     private let isLocalListener: Bool
     private let state: AdminState
     private let store: ConfigurationStore
+    private let requirement: LoginRequirement?
     private let refusals: RefusalLog
 
-    init(_ options: AdminOptions, state: AdminState, store: ConfigurationStore) {
+    init(
+        _ options: AdminOptions, state: AdminState, store: ConfigurationStore,
+        _ requirement: LoginRequirement?
+    ) {
+        self.requirement = requirement
         isLocalListener = options.address.isLocal
         self.state = state
         self.store = store
@@ -26,9 +31,11 @@ struct Gatekeeper: Sendable {
     {
         let fileKeys = state.keyTable
         let generated = fileKeys.isEmpty ? state.generatedKey : nil
+        let knowledge = requirement?.knowledge ?? .current
+        let hasLogins = generated?.isRequired == true || requirement?.isInForce == true
         // Without a key file and without logins, this host is served without a key, under its
         // loopback names only.
-        let servesHost = fileKeys.isEmpty && generated?.isRequired != true && isLocalListener
+        let servesHost = fileKeys.isEmpty && !hasLogins && isLocalListener
         let key = route.isOpen ? nil : Self.key(in: request.fields)
         let ownKeys = (try? generated?.table.get()) ?? fileKeys
         if let key, let caller = try owner(of: key, ownKeys, servesHost: servesHost) {
@@ -42,19 +49,33 @@ struct Gatekeeper: Sendable {
         // A deleted key must not turn into a local administrator. An unknown key is ignored only if
         // no key has ever been stored.
         let ignoresKey = key == nil || store.snapshot.revision(of: .apiKey) == 0
-        if servesHost, !origin.isProxied, ignoresKey { return .local }
+        if servesHost, !origin.isProxied, ignoresKey {
+            guard Self.serves(route, with: knowledge) else { throw .loginsUnknown }
+            return .local
+        }
         refusals.note(route, origin)
         let detail =
             servesHost && ignoresKey
             ? "a request through a proxy needs an API key, and the node has no admin.apiKeyFile"
-            : "a valid API key is required; send Authorization: Bearer KEY" + Self.hint(generated)
+            : "a valid API key is required; send Authorization: Bearer KEY"
+                + Self.hint(hasLogins ? generated : nil)
         throw .unauthorized("keyInvalid", "\(detail) (client: \(origin.text))")
     }
 
+    /// A request may wait for the cluster. It would then be carried out although the cluster has
+    /// turned logins on while this node was away.
+    private static func serves(_ route: Route, with knowledge: LoginRequirement.Knowledge) -> Bool {
+        switch knowledge {
+        case .current: true
+        case .saved: route.earlyUse != nil
+        case .unknown: route.earlyUse == .bootstrap
+        }
+    }
+
     private static func hint(_ generated: GeneratedKey?) -> String {
-        guard let generated, generated.isRequired else { return "" }
+        guard let generated else { return "" }
         if let failure = generated.failure { return ". The node has no key of its own: \(failure)" }
-        return ". This node has logins, so use a stored key or the one in \(generated.path)"
+        return ". The cluster has logins, so use a stored key or the one in \(generated.path)"
     }
 
     private static func key(in headers: [HTTPField]) -> String? {
@@ -106,6 +127,14 @@ struct Gatekeeper: Sendable {
 }
 
 extension Problem {
+    fileprivate static var loginsUnknown: Problem {
+        Problem(
+            .serviceUnavailable, "starting",
+            "the node has not learned from its cluster whether this request needs an API key; see "
+                + "/readyz or 'apus health', and retry"
+        ).retryAfterOneSecond
+    }
+
     fileprivate static func unauthorized(_ code: String, _ detail: String) -> Problem {
         var problem = Problem(.unauthorized, code, detail)
         problem.headers.append(HTTPField("WWW-Authenticate", "Bearer"))

@@ -5,6 +5,14 @@ import Policy
 /// Before the handler runs, the server checks the key, its role and the scope. After a handler that
 /// may change something has run, the server writes the audit event.
 package struct Route: Sendable {
+    /// When an operator needs a route although the node has not reached its cluster.
+    package enum EarlyUse: Sendable {
+        /// On a member that has restarted without a quorum.
+        case repair
+        /// Also on a node that waits to join.
+        case bootstrap
+    }
+
     /// What a route reads or changes.
     package enum Scope: String, Sendable {
         /// The data of one tenant. The handler must obtain it from `AdminRequest.tenant`, which
@@ -28,6 +36,7 @@ package struct Route: Sendable {
     /// True if the route needs no API key. Such routes reveal only whether the node is serving.
     package private(set) var isOpen = false
     private(set) var isAudited: Bool
+    private(set) var earlyUse: EarlyUse?
     /// The names of the query parameters, or nil if the route ignores its query.
     package private(set) var query: [String]?
     /// The types of the bodies of the request and the response, for the OpenAPI document.
@@ -44,6 +53,7 @@ package struct Route: Sendable {
         self.scope = scope
         handler = handle
         isAudited = method != "GET"
+        if method == "GET", role == .viewer, scope != .tenant { earlyUse = .repair }
     }
 
     /// `line` has the method, the path and the names of the query parameters, as in
@@ -92,6 +102,14 @@ package struct Route: Sendable {
     package var changingNothing: Route {
         var route = self
         route.isAudited = false
+        return route
+    }
+
+    /// This route for a caller without a key, while the node cannot know whether its cluster
+    /// requires one. Every route that shows the state of the cluster to a viewer serves a repair.
+    package func neededEarly(for use: EarlyUse) -> Route {
+        var route = self
+        route.earlyUse = use
         return route
     }
 

@@ -12,8 +12,10 @@ enum MonitorEndpoint {
         Route("GET /api/v1/cluster/history?since&node", .viewer, .cluster, history),
         Route("GET /api/v1/cluster/resources", .viewer, .cluster, resources),
         Route("GET /api/v1/cluster/alerts", .viewer, .cluster, alerts),
-        Route("GET /api/v1/cluster/log?node&level&search&limit", .admin, .cluster, log),
-        Route("GET /api/v1/cluster/configuration?node", .admin, .cluster, configuration),
+        Route("GET /api/v1/cluster/log?node&level&search&limit", .admin, .cluster, log).neededEarly(
+            for: .repair),
+        Route("GET /api/v1/cluster/configuration?node", .admin, .cluster, configuration)
+            .neededEarly(for: .repair),
     ]
 
     private static func journals(
@@ -114,7 +116,9 @@ enum MonitorEndpoint {
         var alerts = AlertRules.cluster(responses.nodes, own)
         alerts += RestorePauseEndpoint.alerts(request.configurationStore.snapshot)
         let safeguards = try await journals(.safeguards, request)
-        alerts += Safeguard.alerts(safeguards) + RuleFileComparison.alerts(safeguards)
+        let requiresLogins = request.configurationStore.snapshot.requiresLogins
+        alerts += Safeguard.alerts(safeguards, requiresLogins: requiresLogins)
+        alerts += RuleFileComparison.alerts(safeguards)
         alerts += try await ClusterListeners.alerts(
             request.configurationStore.tenants.snapshot, request.client)
         for (node, entries) in responses.journals { alerts += entries.map { (Alert($0), node) } }

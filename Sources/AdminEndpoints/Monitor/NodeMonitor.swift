@@ -28,7 +28,7 @@ package final class NodeMonitor: Sendable {
     private let tenantSamples = NodeJournal(
         countMax: MonitorLimits.samplesMax, bytesMax: MonitorLimits.tenantSampleBytes)
     private let options: Guarded<RunningOptions>
-    private let safeguards: Guarded<JournalEntry>
+    private let safeguards: Guarded<(entry: JournalEntry, logins: NodeLogins)>
     /// The parts that the last reload could not apply.
     private let failedSubjects = Guarded<[String]>([])
 
@@ -42,7 +42,7 @@ package final class NodeMonitor: Sendable {
             certificates.context(of: listener.name).map { (listener.name, $0) }
         }
         options = Guarded(RunningOptions(configuration))
-        safeguards = Guarded(Safeguard.entry(configuration))
+        safeguards = Guarded(Self.safeguards(of: configuration))
         gateway[.start] = NodeJournal([JournalEntry(time: wallTime().milliseconds)])
         gateway[.samples] = samples
         gateway[.sinkSamples] = sinkSamples
@@ -67,13 +67,27 @@ package final class NodeMonitor: Sendable {
         failedSubjects.withLock { $0 = failed }
         guard let configuration else { return }
         publishOptions { $0.reload(configuration, failed: failed) }
-        if failed.isEmpty { safeguards.withLock { $0 = Safeguard.entry(configuration) } }
+        if failed.isEmpty { safeguards.withLock { $0 = Self.safeguards(of: configuration) } }
         publishSafeguards()
     }
 
     private func publishSafeguards() {
         let ruleFile = RuleFileComparison.entry(gateway.inspector.fileRules)
-        gateway[.safeguards] = NodeJournal([safeguards.withLock { $0 }, ruleFile])
+        let own = safeguards.withLock { own in
+            // The logins also change if another part of the reload fails.
+            own.logins.hasLogins = gateway.loginRequirement?.hasOwnLogins == true
+            return own
+        }
+        gateway[.safeguards] = NodeJournal([own.entry, ruleFile, own.logins.entry])
+    }
+
+    private static func safeguards(of configuration: Configuration) -> (
+        entry: JournalEntry, logins: NodeLogins
+    ) {
+        (
+            Safeguard.entry(configuration),
+            NodeLogins(isDefault: configuration.authentication.isDefault)
+        )
     }
 
     private func publishOptions(after change: (inout RunningOptions) -> Void) {

@@ -20,14 +20,28 @@ enum Safeguard: Int, CaseIterable {
     }
 
     /// An alert for each node that lacks a safeguard which another node has.
-    static func alerts(_ responses: ClusterResponses) -> [(Alert, NodeID?)] {
+    static func alerts(_ responses: ClusterResponses, requiresLogins: Bool) -> [(Alert, NodeID?)] {
         allCases.flatMap { safeguard -> [(Alert, NodeID?)] in
-            let states = responses.journals.map { ($0, $1.first?[number: safeguard.rawValue]) }
+            let states = responses.journals.map { node, entries -> (NodeID, UInt64?) in
+                let state = entries.first?[number: safeguard.rawValue]
+                let logins = NodeLogins(entries)
+                let isEnforced = (requiresLogins || logins.hasLogins) && safeguard.isCovered(logins)
+                return (node, state == 2 && isEnforced ? 1 : state)
+            }
             guard states.contains(where: { $0.1 == 1 }) else { return [] }
             let alert = Alert(
                 "NodeLessProtected", "Unlike other nodes, this node \(safeguard.lack).",
                 "Give all nodes the same options, and reload.")
             return states.filter { $0.1 == 2 }.map { (alert, $0.0) }
+        }
+    }
+
+    /// Whether a node that requires logins has the safeguard without configuring it.
+    private func isCovered(_ logins: NodeLogins) -> Bool {
+        switch self {
+        case .logins: logins.isDefault
+        case .accessRules: false
+        case .apiKeys: true
         }
     }
 

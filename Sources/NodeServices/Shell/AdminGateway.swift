@@ -94,6 +94,9 @@ package final class AdminGateway: Sendable {
         access?.inspector ?? AccessInspector(store: configuration)
     }
 
+    /// Nil for a node without `AccessControl`.
+    package var loginRequirement: LoginRequirement? { access?.loginRequirement }
+
     /// The journals that the workers serve to all nodes.
     package subscript(topic: JournalEntry.Topic) -> NodeJournal? {
         get { table.withLock { $0.journals[topic] } }

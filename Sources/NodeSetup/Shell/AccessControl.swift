@@ -29,6 +29,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         var listeners: [String]
         var open: OpenListeners
         var renames: ListenerRenames
+        var hasLogins: Bool
 
         init(
             _ written: Configuration, _ open: OpenListeners, _ files: Files,
@@ -37,6 +38,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
             self.open = open
             renames = open.renames(in: written)
             let configuration = open.applied(to: written)
+            hasLogins = written.admin.protectsLogins || !configuration.isAnonymousOnly
             let chain = AccessControl.authenticator(configuration, passwords, store, files.external)
             rule = configuration.tenancy.rule
             let checksTenants = rule.canRefuse || configuration.loginMethods.contains(.certificate)
@@ -83,6 +85,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
     package let tenants: TenantStore
     /// This node's view of the replicated configuration.
     package let store: ConfigurationStore
+    package let loginRequirement: LoginRequirement
     private let parts: Guarded<Parts>
     /// The thread on which `store` parses rules and tenant settings.
     private let parser: BlockingPool
@@ -105,6 +108,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         parser = BlockingPool(threadCount: 1, queueLimit: 1)
         store = ConfigurationStore(tenants: tenants, helper: parser)
         store.admitsUsers = configuration.loginMethods.contains(.store)
+        loginRequirement = LoginRequirement(store)
         let pool = BlockingPool(
             threadCount: authentication.hashThreadCount(processors: processors),
             queueLimit: authentication.hashQueue)
@@ -112,6 +116,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
             files.passwords, pool: pool, rule: configuration.tenancy.rule, store: store,
             wallTime: wallTime, random: random)
         parts = Guarded(Parts(configuration, OpenListeners(configuration), files, passwords, store))
+        loginRequirement.setOwnLogins(parts.withLock { $0.hasLogins })
         store.recordRestriction(of: nil)
     }
 
@@ -160,6 +165,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         let fresh = Parts(configuration, open, files, passwords, store)
         passwords.reload(files.passwords, rule: configuration.tenancy.rule)
         parts.withLock { $0 = fresh }
+        loginRequirement.setOwnLogins(fresh.hasLogins)
         store.admitsUsers = fresh.logins.methods.contains(.store)
         store.recordRestriction(of: nil)
     }
@@ -190,12 +196,18 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
     package func authenticate(
         _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
     ) -> AuthenticationResult? {
-        let (authenticator, areBans) = parts.withLock { ($0.authenticator, !$0.bans.isEmpty) }
-        guard areBans || store.snapshot.count(of: .ban) > 0 else {
+        var (authenticator, areBans) = parts.withLock { ($0.authenticator, !$0.bans.isEmpty) }
+        let stored = store.snapshot
+        if closesDefault(at: request.listener, stored) {
+            authenticator = LoginRequiringAuthenticator(inner: authenticator)
+        }
+        areBans = areBans || stored.count(of: .ban) > 0
+        guard areBans else {
             return authenticator.authenticate(request, completion)
         }
         return BanningAuthenticator(
-            inner: authenticator, bansRequest: { self.bans($0) }, bansClient: { self.bans($0) },
+            inner: authenticator, bansRequest: { self.bans($0) },
+            bansClient: { self.bans($0, self.store.snapshot) },
             bansCertificate: {
                 self.store.snapshot.ban(ofCertificate: $0, in: $1, self.wallTime()) != nil
             }
@@ -217,7 +229,8 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
             let (authoriser, renames) = parts.withLock { ($0.authoriser, $0.renames) }
             return authoriser.permissions(for: renames.applied(to: client))
         }
-        if let source = bans(client) {
+        let stored = store.snapshot
+        if let source = bans(client, stored) {
             return .compiled(source == .file ? Self.banned : Self.bannedInStore)
         }
         guard tenants.admits(client.tenant) else { return .compiled(Self.tenantRemoved) }
@@ -225,6 +238,11 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
             ($0.authoriser, $0.logins, $0.external, $0.renames)
         }
         guard logins.holds(for: client) else { return .compiled(Self.revoked) }
+        if closesDefault(at: client.listener, stored), client.purpose == .connection,
+            !client.isFromOtherNode, LoginRequiringAuthenticator.refuses(client.login)
+        {
+            return .compiled(LoginRequiringAuthenticator.revoked)
+        }
         if let value = client.login?.tenantValue,
             parts.withLock({ $0.rule.tenant(for: value) }) != client.tenant
         {
@@ -258,14 +276,24 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
             "the user was removed, its password changed, or its login method was turned off",
             "authentication.passwordFile", "authentication.order"))
 
+    /// Whether logins are required, and only the default lets a listener admit anonymous clients.
+    private func closesDefault(
+        at listener: @autoclosure () -> String?, _ stored: StoredConfiguration
+    )
+        -> Bool
+    {
+        guard loginRequirement.isInForce(with: stored), let name = listener() else { return false }
+        return parts.withLock { $0.open.hasDefaultMethod(name) }
+    }
+
     private func bans(_ request: AuthenticationRequest) -> BanSource? {
         let now = wallTime()
         if parts.withLock({ $0.bans }).bans(request, now) { return .file }
         return store.snapshot.bans(request, now) ? .store : nil
     }
 
-    private func bans(_ client: ClientIdentity) -> BanSource? {
-        let (file, stored) = (parts.withLock { $0.bans }, store.snapshot)
+    private func bans(_ client: ClientIdentity, _ stored: StoredConfiguration) -> BanSource? {
+        let file = parts.withLock { $0.bans }
         guard !file.isEmpty || stored.count(of: .ban) > 0 else { return nil }
         let now = wallTime()
         return file.bans(client, now) ? .file : stored.bans(client, now) ? .store : nil

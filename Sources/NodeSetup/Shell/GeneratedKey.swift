@@ -1,8 +1,8 @@
 import Base
 import Policy
 
-/// The administrator's API key that a node with logins keeps in its data directory, unless it has
-/// `admin.apiKeyFile`. The file holds only the key.
+/// The administrator's API key that a node keeps in its data directory if it requires logins,
+/// unless it has `admin.apiKeyFile`. The file holds only the key.
 ///
 /// A value is the file as it was read. Reading and creating block, so they must not run on a loop.
 /// A required key stays required if its file is missing or invalid.
@@ -10,8 +10,8 @@ package struct GeneratedKey: Sendable {
     private static let bytesMax = 4_096
 
     package let path: String
-    /// False on a node without logins. The key of an earlier configuration is then still accepted,
-    /// because `apus ctl` still finds it.
+    /// Whether the node's own configuration has logins. The key is accepted in any case, because
+    /// `apus ctl` finds it.
     package let isRequired: Bool
     /// The key as a table with one entry, or the reason why there is none.
     package let table: Result<APIKeyTable, PolicyFileError>
@@ -35,9 +35,9 @@ package struct GeneratedKey: Sendable {
         }
     }
 
-    /// Why the node has no key although it requires one.
+    /// Why the node has no key.
     package var failure: PolicyFileError? {
-        guard isRequired, case .failure(let error) = table else { return nil }
+        guard case .failure(let error) = table else { return nil }
         return error
     }
 

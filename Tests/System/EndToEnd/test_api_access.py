@@ -163,6 +163,8 @@ CALLS = {
     "resumeBalancer": Call("operator", "cluster", 204),
     "showClusterVersion": Call("viewer", "cluster", 200),
     "finalizeUpgrade": Call("admin", "cluster", 200),
+    "showLoginRequirement": Call("viewer", "cluster", 200),
+    "clearLoginRequirement": Call("admin", "cluster", 204),
     "resumeAfterRestore": Call("operator", "cluster", 204),
     "listReplicaCounts": Call("viewer", "cluster", 200),
     "setVoters": Call("admin", "cluster", 202, {"voters": 1}),

@@ -57,13 +57,15 @@ class GeneratedKeyTests(unittest.TestCase):
         self.assertEqual(node.api("GET", "/whoami", key=first).status, 401)
         self.assert_protected(node)
 
-    def test_a_reload_closes_and_opens_the_api_with_the_logins(self):
+    def test_a_reload_closes_the_api_with_the_logins_and_only_a_command_opens_it(self):
         node = self.start()
         stored = node.api("POST", "/keys", {"name": "scraper", "role": "metrics"}).json["key"]
         self.assertEqual(self.reload(node, authentication={"order": ["store"]}), 200)
         self.assert_protected(node)
         self.assertEqual(node.request("GET", "/metrics", key=stored).status, 200)
         self.assertEqual(self.reload(node), 200)
+        self.assert_protected(node)
+        self.assertEqual(node.api("DELETE", "/cluster/login-requirement").status, 204)
         for key in (None, node.key):
             self.assertEqual(node.api("GET", "/whoami", key=key).status, 200)
 
@@ -112,14 +114,15 @@ class GeneratedKeyTests(unittest.TestCase):
         for node in (store, front):
             self.assert_protected(node)
 
-    def test_a_backup_lacks_the_key_and_a_restored_node_generates_another(self):
+    def test_a_backup_lacks_the_key_and_a_restored_node_without_logins_generates_another(self):
         node, backup = self.start(STORE), self.cluster.directory / "backup"
         self.assertEqual(node.ctl("backup", "create", backup).returncode, 0)
         saved = b"".join(file.read_bytes() for file in backup.rglob("*") if file.is_file())
         self.assertNotIn(node.key.encode(), saved)
-        restored = self.cluster.add_node(STORE)
+        restored = self.cluster.add_node()
         self.assertEqual(harness.apus("restore", backup, "--data", restored.data).returncode, 0)
         restored.start()
+        self.assertNotEqual(restored.login(), 0)
         self.assert_protected(restored)
         self.assertNotEqual(restored.key, node.key)
 

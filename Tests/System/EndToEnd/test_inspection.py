@@ -275,6 +275,6 @@ class InspectionTests(harness.ClusterTest):
         self.assertTrue(self.get("/cluster/history", since=found["time"] - 1)["samples"][0]["partial"])
 
         self.assertNotIn("ApusNodeLessProtected", alerts())
-        self.nodes[1].options |= {"authentication.order": None, "authentication.passwordFile": None}
+        self.nodes[1].options |= {"authentication.order": "anonymous", "authentication.passwordFile": None}
         self.nodes[1].start()
         harness.wait_until(lambda: alerts().count("ApusNodeLessProtected") == 1)

@@ -48,7 +48,7 @@ class ReloadTests(ListenerTest):
             self.assertNotEqual(self.node.login(listener="public", user="acme/nobody"), 0, listeners)
             self.assertLess(ann.publish("a"), 0x80)
             self.connect("acme/bob")
-        self.reload({"public": self.plain})
+        self.reload({"public": self.plain}, authentication={"order": ["anonymous"]})
         self.connect("nobody")
 
     def test_new_methods_wait_for_the_options_that_belong_with_them(self):
@@ -59,7 +59,8 @@ class ReloadTests(ListenerTest):
                 self.assertIn("listener public keeps its login methods (store)", response.text)
                 self.assertNotEqual(self.node.login(listener="public"), 0)
                 self.connect("ann")
-        self.assertNotIn("keeps its login", self.reload({"public": self.plain}).text)
+        response = self.reload({"public": self.plain}, authentication={"order": ["anonymous"]})
+        self.assertNotIn("keeps its login", response.text)
         self.connect("nobody")
 
     def test_anonymous_clients_can_be_shut_out_while_an_option_awaits_a_restart(self):
@@ -146,7 +147,7 @@ class OpenPortTests(ListenerTest):
         passwords = self.cluster.write("passwords", "")
         self.assertEqual(harness.apus("passwd", passwords, "acme/eve", stdin="secret\n").returncode, 0)
         self.start({"public": self.plain | {"authentication": ["store", "password"]}}, self.RULES,
-                   authentication={"passwordFile": passwords})
+                   authentication={"order": ["anonymous"], "passwordFile": passwords})
         for user, topic in {"acme/bob": "where", "acme/eve": "where"}.items():
             self.assertEqual(self.connect(user, "tcp").publish(topic), NOT_AUTHORIZED)
             self.assertEqual(self.node.login(user=user, password="wrong"), BAD_PASSWORD)

@@ -101,7 +101,8 @@ class OutsideServiceTests(ServiceTest):
             metrics = self.node.metrics()
             return [metrics.get(f"apus_webhook_{name}_total", 0) for name in ("events_delivered", "requests_failed")]
         before = counts()
-        self.configure(webhooks={"events": "connected", "batchDelay": "0s", "retryTime": "0s"} | webhooks)
+        self.configure(webhooks={"events": "connected", "batchDelay": "0s", "retryTime": "0s"} | webhooks,
+                       authentication={"order": "anonymous"})
         self.login()
         harness.wait_until(lambda: sum(counts()) == sum(before) + len(webhooks["urls"]))
         return counts()[1] == before[1]

@@ -137,6 +137,26 @@ operations:
       204: Nothing waits for this request any more.
     errors: [409, 504]
 
+  GET /api/v1/cluster/login-requirement:
+    operationId: showLoginRequirement
+    tags: [cluster]
+    summary: Show whether the cluster requires logins.
+    description: The first node with a login method stores the requirement. Every node then requires an API key, and
+      admits anonymous clients only if its configuration names anonymous.
+    responses:
+      200: The requirement.
+    errors: [504]
+
+  DELETE /api/v1/cluster/login-requirement:
+    operationId: clearLoginRequirement
+    tags: [cluster]
+    summary: Let nodes without logins admit anonymous clients and requests from their own host again.
+    description: Refused while a running node has a login method. A node that starts with one stores the requirement
+      again.
+    responses:
+      204: The cluster does not require logins.
+    errors: [409, 504]
+
   POST /api/v1/cluster/nodes/{node}/drain:
     operationId: drainNode
     tags: [cluster]
@@ -209,6 +229,12 @@ schemas:
         description: How many more nodes, whichever they are, can fail while every range keeps a majority. Nodes
           that are catching up, excluded or stopping do not count. 0 with one or two nodes, with a full disk, or
           if a range currently has no majority.
+  LoginRequirement:
+    properties:
+      isRequired:
+        description: Whether the cluster has stored the requirement, which needs cluster version 10.
+      nodesWithLogins:
+        description: The names of the responding nodes that have a login method.
   Node:
     properties:
       name:

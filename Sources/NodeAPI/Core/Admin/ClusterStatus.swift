@@ -91,6 +91,12 @@ package struct ClusterStatus: Sendable {
     /// It is below the oldest supported version while older data waits for a member.
     package var activeVersion: ClusterVersion { registry.activeVersion ?? ownVersions.active }
 
+    /// The same, but nil while a new cluster may still choose a later version.
+    package var chosenVersion: ClusterVersion? {
+        let isNewest = ownVersions.active == ownVersions.supported.newest
+        return registry.activeVersion ?? (isNewest ? ownVersions.active : nil)
+    }
+
     package var versions: AdminVersions {
         let nodes = nodes.map { member in
             let known = registry[member.node]

@@ -22,10 +22,14 @@ package final class NodeAssembly {
     package let adminGateway: AdminGateway
     /// The program may change these until `startNode`.
     package var options: NodeOptions
+    /// Called on another thread when the node learns that its cluster requires logins. The program
+    /// may change it until `startNode`.
+    package var loginsAreRequired: @Sendable () -> Void = {}
     /// When `reportExpiringCertificates` last ran.
     package private(set) var certificatesCheckedAt = Instant(nanoseconds: 0)
     /// The services that have started.
     private var services: [any NodeService] = []
+    private let loginKeeper: LoginRequirementKeeper
 
     /// Reads the files of access control and TLS. A failure leaves no thread running.
     package init(
@@ -51,9 +55,21 @@ package final class NodeAssembly {
         options = NodeOptions(
             configuration, access: access, certificates: certificates,
             random: SecureRandom.uint64())
+        loginKeeper = LoginRequirementKeeper(
+            access.loginRequirement, adminGateway, log: environment.log)
         options.adminGateway = adminGateway
+        loadLoginRequirement(configuration)
         connectLog(configuration.log)
         connectMembership()
+    }
+
+    private func loadLoginRequirement(_ configuration: Configuration) {
+        guard configuration.storage == .disk else { return }
+        let directory = configuration.dataDirectory
+        let isAlone = !configuration.listeners.contains { $0.kind == .links }
+        access.loginRequirement.load(
+            from: directory,
+            knowledge: isAlone || DataDirectory.belongsToMember(directory) ? .saved : .unknown)
     }
 
     private func connectLog(_ levels: Configuration.Log) {
@@ -93,7 +109,11 @@ package final class NodeAssembly {
     package func startNode(
         at location: NodeLocator.Location, process: Int32, splitPolicy: (any SplitPolicy)? = nil
     ) throws(NodeStartError) -> Node {
+        guard loginKeeper.start(onRequired: loginsAreRequired) else {
+            throw NodeStartError(isInConfiguration: false, description: "cannot start a thread")
+        }
         let node = try options.start(at: location, process: process, splitPolicy: splitPolicy)
+        loginKeeper.settle()
         for service in services { service.nodeStarted() }
         return node
     }
@@ -101,6 +121,7 @@ package final class NodeAssembly {
     /// Stops the services and the threads of access control. Call it once, when no loop is running.
     package func stop() {
         for service in services { service.stop() }
+        loginKeeper.stop()
         access.stop()
     }
 
@@ -120,6 +141,7 @@ package final class NodeAssembly {
                 results.append(report(.reloadFailed(subject: subject, reason: "\(error)")))
             }
         }
+        loginKeeper.settle()
         node.setSysTopics(interval: configuration.sysTopicsInterval)
         node.limits.replace(
             with: NodeLimits(

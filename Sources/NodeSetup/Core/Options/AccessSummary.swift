@@ -42,7 +42,8 @@ package enum AccessSummary {
     package static func warnings(_ configuration: Configuration) -> [String] {
         configuration.listeners.flatMap { listener in
             [
-                admission(listener, configuration.authentication(of: listener)),
+                closedDefault(listener, configuration)
+                    ?? admission(listener, configuration.authentication(of: listener)),
                 unusedTLS(listener),
                 proxiedAPI(listener, configuration),
             ].compactMap { $0 }
@@ -72,7 +73,42 @@ package enum AccessSummary {
                     + "about the subscriptions of each resumed session; the messages of one that "
                     + "it denies are dropped")
         }
+        if !configuration.admin.protectsLogins,
+            configuration.listeners.contains(where: { $0.kind == .links })
+        {
+            notes += effectsOfOtherNodesLogins(configuration)
+        }
         return notes
+    }
+
+    private static func effectsOfOtherNodesLogins(_ configuration: Configuration) -> [String] {
+        let cause = "if any node of the cluster has logins, "
+        var notes: [String] = []
+        if !configuration.requiresAPIKey,
+            configuration.listeners.contains(where: { $0.kind == .http })
+        {
+            notes.append(
+                cause + "this node's API and /metrics require a key; first give scripts and "
+                    + "scrapers a key from 'apus ctl keys create'")
+        }
+        if configuration.clientListeners.contains(where: configuration.hasDefaultMethod) {
+            notes.append(
+                cause + "this node refuses anonymous clients; to admit them, set "
+                    + "authentication.order: [anonymous]")
+        }
+        return notes
+    }
+
+    /// On other addresses, the default admits nobody in any case.
+    private static func closedDefault(
+        _ listener: ListenerConfiguration, _ configuration: Configuration
+    ) -> String? {
+        guard listener.kind.isForClients, listener.address.isLocal,
+            configuration.admin.protectsLogins, configuration.hasDefaultMethod(listener)
+        else { return nil }
+        return "listener \(listener.name) refuses anonymous clients, because another listener has "
+            + "logins; set listeners.\(listener.name).authentication to [anonymous], or to login "
+            + "methods"
     }
 
     private static func unusedAnonymous(_ configuration: Configuration) -> [String] {

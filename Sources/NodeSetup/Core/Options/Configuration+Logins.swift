@@ -28,6 +28,11 @@ extension Configuration {
     var clientListeners: [ListenerConfiguration] { listeners.filter(\.kind.isForClients) }
     var clientListenerNames: [String] { clientListeners.map(\.name) }
 
+    /// Whether a listener has the method `anonymous` only because nothing else is configured.
+    package func hasDefaultMethod(_ listener: ListenerConfiguration) -> Bool {
+        listener.authentication.isEmpty && authentication.isDefault
+    }
+
     /// The options that apply to the clients of a listener.
     package func authentication(of listener: ListenerConfiguration) -> Authentication {
         listenerAuthentication[listener.name] ?? authentication
@@ -35,6 +40,9 @@ extension Configuration {
 }
 
 extension Configuration.Authentication {
+    /// Whether the operator has named neither a method nor where anonymous clients may connect.
+    package var isDefault: Bool { !isExplicit && isOpen && anonymous == .loopback }
+
     /// Whether `anonymous` is the only method.
     var isOpen: Bool { !order.isEmpty && order.allSatisfy { $0 == .anonymous } }
 }

@@ -164,6 +164,8 @@ package struct Configuration: Equatable, Sendable {
     package struct Authentication: Equatable, Sendable {
         package var order = [AuthenticationMethod.anonymous]
         package var anonymous = AnonymousAccess.loopback
+        /// Not an option. True if the operator has set `order` or `anonymous`.
+        package var isExplicit = false
         /// The path of the password file, or empty if there is none.
         package var passwordFile = ""
         /// The path of the ban file, or empty if there is none.

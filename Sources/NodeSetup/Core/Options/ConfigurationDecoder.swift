@@ -38,6 +38,9 @@ package struct ConfigurationDecoder {
         decoder.deriveDefaults()
         decoder.outcome.configuration.admin.protectsLogins =
             !decoder.outcome.configuration.isAnonymousOnly
+        decoder.outcome.configuration.authentication.isExplicit =
+            decoder.outcome.origins["authentication.order"] != nil
+            || decoder.outcome.origins["authentication.anonymous"] != nil
         decoder.check()
         return decoder.outcome
     }

@@ -20,6 +20,8 @@ struct OpenListeners {
         var listener: ListenerConfiguration
         /// Its name in the last configuration that had its address.
         var configuredName: String
+        /// See `Configuration.hasDefaultMethod`.
+        var hasDefaultMethod: Bool
         var isConfigured = true
         /// The changed `loginOptions` for which other configured methods wait.
         var awaitedOptions: [String] = []
@@ -30,8 +32,16 @@ struct OpenListeners {
     private var standard: Configuration.Authentication
 
     init(_ configuration: Configuration) {
-        entries = configuration.clientListeners.map { Entry(listener: $0, configuredName: $0.name) }
+        entries = configuration.clientListeners.map {
+            Entry(
+                listener: $0, configuredName: $0.name,
+                hasDefaultMethod: configuration.hasDefaultMethod($0))
+        }
         standard = configuration.authentication
+    }
+
+    func hasDefaultMethod(_ name: String) -> Bool {
+        entries.contains { $0.hasDefaultMethod && $0.listener.name == name }
     }
 
     /// One sentence for each listener whose new login methods wait for a restart.
@@ -56,6 +66,12 @@ struct OpenListeners {
             } else {
                 entries[index].listener.authentication = methods(ofLeftover: open, configuration)
                 entries[index].listener.anonymous = narrowerAccess(of: open, configuration)
+                let moved = configured.first { $0.name == open.name }
+                if moved.map(configuration.hasDefaultMethod)
+                    ?? configuration.authentication.isDefault
+                {
+                    entries[index].hasDefaultMethod = true
+                }
             }
         }
         standard = configuration.authentication
@@ -67,6 +83,7 @@ struct OpenListeners {
     ) throws(PolicyFileError) -> Entry {
         var entry = old
         entry.configuredName = successor.name
+        entry.hasDefaultMethod = configuration.hasDefaultMethod(successor)
         entry.listener.authentication = successor.authentication
         entry.listener.anonymous = nil
         let awaited = Self.loginOptions.filter { $0.read(old.listener) != $0.read(successor) }

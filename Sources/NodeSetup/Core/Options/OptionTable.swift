@@ -165,7 +165,8 @@ package enum OptionTable {
             "password, store, certificate, jwt, http, postgres, anonymous", .reload,
             "Authentication methods in the order in which they are tried. The first one that "
                 + "handles the client's kind of credentials decides. `store` stands for the users "
-                + "that are managed through the API.",
+                + "that are managed through the API. If neither this option nor `anonymous` is "
+                + "set, nobody is admitted anonymously once any node has logins.",
             print: \.rawValue, parse: { .init(rawValue: $0) }),
         .choice(
             "authentication.anonymous", \.authentication.anonymous, .reload,

@@ -66,7 +66,7 @@ enum TenancyWarnings {
         _ configuration: Configuration, _ origins: [String: OptionOrigin]
     ) -> [OptionError] {
         let listeners = configuration.clientListeners
-        guard configuration.authentication.isOpen,
+        guard configuration.authentication.isOpen, !configuration.authentication.isDefault,
             let open = listeners.first(where: \.authentication.isEmpty),
             let strict = listeners.first(where: { $0.authentication.contains { $0 != .anonymous } })
         else { return [] }

@@ -22,7 +22,8 @@ package enum ConfigurationRows {
 
     /// Whether a key of the configuration belongs to a record that an operator would count.
     package static func isRecord(_ key: [UInt8]) -> Bool {
-        !key.starts(with: [tag, 0]) && !key.starts(with: [tag, StoredKind.restorePause.rawValue])
+        let others = [0, StoredKind.restorePause.rawValue, StoredKind.loginRequirement.rawValue]
+        return !others.contains { key.starts(with: [tag, $0]) }
     }
 
     /// The record in a row of the configuration, or nil if it is of another kind.
