@@ -26,6 +26,8 @@ enum CallRules {
         "Sources/NodeSetup/Shell/", "Sources/Ctl/",
         "Sources/EventLoops/LoopHandle", "Sources/EventLoops/CompletionQueue",
         "Sources/EventLoops/TLS/TLSContextStore", "Sources/EventLoops/TLS/TLSTicketSecrets",
+        // The CRLs, which a reload replaces. Loops read them once for each verification.
+        "Sources/EventLoops/TLS/ClientTrust", "Sources/EventLoops/TLS/Revocation/RevocationIndex",
         // The cluster keys, which a reload replaces. Loops read them only when a timer fires.
         "Sources/Cluster/Shell/ClusterKeyring", "Sources/Cluster/Shell/Links/LinkTLS",
         // State that other threads pass to a loop, or read from it at startup and shutdown.

@@ -2,11 +2,11 @@ import Base
 
 /// Disconnects clients whose certificates a reload has revoked.
 ///
-/// Verifying a chain takes a few hundred microseconds, so the loop walks its connection table in
-/// slices. A timer carries the index at which the next slice starts.
+/// Parsing and verifying a chain takes up to a millisecond, so the loop walks its connection table
+/// in slices. A timer carries the index at which the next slice starts.
 extension EventLoop {
     /// The maximum number of chains verified, and of connections examined, in one slice.
-    private static var verificationsPerSlice: Int { 16 }
+    private static var verificationsPerSlice: Int { 4 }
     private static var connectionsPerSlice: Int32 { 4_096 }
 
     func recheckCertificates(from start: Int32) {

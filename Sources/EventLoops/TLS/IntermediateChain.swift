@@ -16,7 +16,7 @@ final class IntermediateChain {
     /// The chain of an established connection, resumed or not.
     convenience init(connection: OpaquePointer) {
         self.init(session: SSL_get_session(connection))
-        include(Self.certificates(in: SSL_get_peer_cert_chain(connection)))
+        include(OpenSSLStack.elements(of: SSL_get_peer_cert_chain(connection)))
     }
 
     /// Reads the chain that `store` saved in a session.
@@ -41,7 +41,7 @@ final class IntermediateChain {
     }
 
     deinit {
-        for certificate in Self.certificates(in: stack) { X509_free(certificate) }
+        for certificate in OpenSSLStack.elements(of: stack) { X509_free(certificate) }
         OPENSSL_sk_free(stack)
     }
 
@@ -71,12 +71,5 @@ final class IntermediateChain {
         if let sent { bytes.append(sent.bits) }
         let session = SSL_get_session(connection)
         return SSL_SESSION_set1_ticket_appdata(session, bytes, bytes.count) == 1 ? bytes.count : nil
-    }
-
-    /// Returns the elements of an OpenSSL stack without retaining them.
-    static func certificates(in stack: OpaquePointer?) -> [OpaquePointer] {
-        (0..<max(OPENSSL_sk_num(stack), 0)).compactMap {
-            OpaquePointer(OPENSSL_sk_value(stack, $0))
-        }
     }
 }

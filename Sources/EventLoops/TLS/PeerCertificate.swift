@@ -71,14 +71,7 @@ package struct PeerCertificate: Equatable, Sendable {
     }
 
     static func der(of certificate: OpaquePointer) -> [UInt8]? {
-        let count = i2d_X509(certificate, nil)
-        guard count > 0 else { return nil }
-        var der = [UInt8](repeating: 0, count: Int(count))
-        let written = der.withUnsafeMutableBufferPointer { buffer in
-            var target = buffer.baseAddress
-            return i2d_X509(certificate, &target)
-        }
-        return written == count ? der : nil
+        [UInt8](encodedBy: { i2d_X509(certificate, $0) })
     }
 
     private static func serial(_ certificate: OpaquePointer) -> String {
@@ -91,7 +84,8 @@ package struct PeerCertificate: Equatable, Sendable {
         return String(cString: text).lowercased()
     }
 
-    private static func text(_ name: OpaquePointer?) -> String {
+    /// A name in RFC 2253 format.
+    static func text(_ name: OpaquePointer?) -> String {
         guard let memory = BIO_new(BIO_s_mem()) else { return "" }
         defer { BIO_free(memory) }
         guard X509_NAME_print_ex(memory, name, 0, apus_tls_name_form()) >= 0 else { return "" }

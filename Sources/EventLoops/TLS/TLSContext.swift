@@ -3,7 +3,7 @@ import COpenSSL
 
 /// The TLS configuration that a set of connections shares: certificates, trust and limits. It is
 /// immutable. A reload creates a new context, and existing connections keep theirs until they
-/// close.
+/// close. Only the CRLs are those of the listener's newest context.
 ///
 /// ```
 ///   SSL_CTX 0   certificates of the first name; the default if SNI is absent or unknown
@@ -32,6 +32,11 @@ package final class TLSContext: @unchecked Sendable {
     package let warnings: [String]
     /// When the certificates and revocation lists expire.
     package let expiries: [Expiry]
+
+    /// The certificates of the CA file; empty if client certificates are not requested.
+    package var clientAuthorities: [ListedAuthority] {
+        trust?.authorities.entries.map(\.facts) ?? []
+    }
 
     /// The expiry of one certificate or revocation list.
     package struct Expiry: Equatable, Sendable {

@@ -9,6 +9,11 @@ package final class TLSContextStore: Sendable {
 
     package var current: TLSContext { state.withLock { $0 } }
 
-    /// Makes new connections use `context`. Existing connections keep theirs.
-    package func replace(with context: TLSContext) { state.withLock { $0 = context } }
+    /// Makes new connections use `context`, which must not be in use yet. Existing connections keep
+    /// theirs. It may verify and free large CRLs, so a loop must not call it.
+    package func replace(with context: TLSContext) {
+        let former = current
+        if let trust = former.trust { context.trust?.succeed(trust) }
+        withExtendedLifetime(former) { state.withLock { $0 = context } }
+    }
 }

@@ -24,8 +24,8 @@ struct TLSLoader {
         trust = try ClientTrust.load(options)
         var identities: [TLSIdentity] = []
         for files in options.certificates { identities.append(try TLSIdentity.load(files)) }
-        warnings = identities.flatMap(\.warnings) + (trust?.warnings ?? [])
-        expiries = identities.compactMap(\.expiry) + (trust?.expiries ?? [])
+        warnings = identities.flatMap(\.warnings) + (trust?.review.warnings ?? [])
+        expiries = identities.compactMap(\.expiry) + (trust?.review.expiries ?? [])
         for group in group(identities) {
             let context = try make(TLS_server_method(), options.minimumVersion)
             try setCiphers(context, options)

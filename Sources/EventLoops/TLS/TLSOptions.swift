@@ -50,7 +50,7 @@ package struct TLSServerOptions: Hashable, Sendable {
     /// The path of a PEM file with the CAs that may sign client certificates.
     package var clientAuthorities: String?
     /// The paths of PEM revocation lists (CRLs). If any is given, every CA that directly issues
-    /// client certificates needs one. None of them may be expired.
+    /// client certificates needs a current full one.
     package var revocationLists: [String] = []
     /// The maximum number of certificates between a client's certificate and the CA's.
     package var chainDepthMax = 4

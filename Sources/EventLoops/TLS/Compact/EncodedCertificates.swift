@@ -14,7 +14,7 @@ struct EncodedCertificates {
         let chain = IntermediateChain(connection: ssl)
         defer { withExtendedLifetime(chain) {} }
         var parts: [[UInt8]] = []
-        for certificate in [own] + IntermediateChain.certificates(in: chain.stack) {
+        for certificate in [own] + OpenSSLStack.elements(of: chain.stack) {
             guard let der = PeerCertificate.der(of: certificate) else { return nil }
             if !parts.contains(der) { parts.append(der) }
         }
@@ -40,6 +40,6 @@ struct EncodedCertificates {
     func withParsed<Result>(_ body: (OpaquePointer, IntermediateChain) -> Result) -> Result? {
         let chain = bytes.withUnsafeBytes { IntermediateChain(encoded: $0) }
         defer { withExtendedLifetime(chain) {} }
-        return IntermediateChain.certificates(in: chain.stack).first.map { body($0, chain) }
+        return OpenSSLStack.elements(of: chain.stack).first.map { body($0, chain) }
     }
 }
