@@ -58,8 +58,11 @@ struct CheckCommand: ParsableCommand {
         var warnings = PolicyFiles.warnings(configuration) + AccessSummary.warnings(configuration)
         warnings += ExternalAccessLoader.warnings(configuration)
         warnings += ClusterKeyCheck.warnings(configuration.cluster)
-        if let certificates = try? CertificateStore(configuration.listeners) {
+        if let certificates = try? CertificateStore(configuration) {
             warnings += certificates.warnings + certificates.expiryNotices(Clocks.wall)
+            if let bans = try? PolicyFiles.bans(configuration.authentication.banFile) {
+                warnings += certificates.banCheck.warnings(about: bans, configuration)
+            }
         }
         if case .pending(let reason)? = locationFailure(configuration) {
             warnings.append("on this host the node would wait at startup: " + reason)
@@ -99,8 +102,13 @@ struct CheckCommand: ParsableCommand {
         attempt { try ExternalAccessLoader.check(configuration, database: PostgresPool.make) }
         attempt { _ = try APIKeyTable.read(configuration.admin.apiKeyFile) }
         attempt { _ = try WebhookSettings(configuration.webhooks) }
-        for listener in configuration.listeners where !listener.certificates.isEmpty {
-            attempt { _ = try CertificateStore([listener]) }
+        let (listeners, count) = (
+            configuration.listeners.filter { !$0.certificates.isEmpty }, errors.count
+        )
+        for listener in listeners { attempt { _ = try CertificateStore([listener]) } }
+        if errors.count == count, configuration.tenancy.fromCertificate == .authority {
+            let tenants = AuthorityTenants(configuration.tenancy.rule)
+            attempt { _ = try CertificateStore(listeners, tenants: tenants) }
         }
         attempt {
             _ = try NodeOptions.gossip(configuration, keyring: ClusterKeyFiles.read(configuration))

@@ -22,14 +22,26 @@ package final class CertificateStore {
     package static let watchInterval = Duration.seconds(2)
 
     private var entries: [Entry] = []
+    /// Invariant: it passes its `check` against the contexts in use.
+    private var tenants: AuthorityTenants
     /// The secrets of all listeners' session tickets.
     package let ticketSecrets = TLSTicketSecrets()
     private var expiries: [TLSContext.Expiry] { contexts.flatMap(\.current.expiries) }
     /// Warnings for the operator about the certificates currently in use.
-    package var warnings: [String] { contexts.flatMap(\.current.warnings) }
+    package var warnings: [String] {
+        contexts.flatMap(\.current.warnings) + tenants.warnings(listings(contexts.map(\.current)))
+    }
+
+    /// Judges bans by the CAs currently in use.
+    package var banCheck: CertificateBanCheck {
+        CertificateBanCheck(contexts.flatMap(\.current.clientAuthorities), tenants)
+    }
 
     /// Loads the files of every TLS listener.
-    package init(_ listeners: [ListenerConfiguration]) throws(TLSError) {
+    package init(
+        _ listeners: [ListenerConfiguration], tenants: AuthorityTenants = AuthorityTenants()
+    ) throws(TLSError) {
+        self.tenants = tenants
         for listener in listeners where listener.usesTLS {
             let ticketKeys = TLSTicketKeys(ticketSecrets, listener: listener.name)
             let files = FileWatch(listener.tlsFiles)
@@ -40,6 +52,23 @@ package final class CertificateStore {
                     listener: listener, contexts: TLSContextStore(context),
                     ticketKeys: ticketKeys, files: files))
         }
+        try adopt(tenants)
+    }
+
+    package convenience init(_ configuration: Configuration) throws(TLSError) {
+        try self.init(
+            configuration.listeners, tenants: AuthorityTenants(configuration.tenancy.rule))
+    }
+
+    /// Takes a new `tenancy.map`. Throws if it contradicts the CA files in use.
+    package func adopt(_ tenants: AuthorityTenants) throws(TLSError) {
+        try tenants.check(listings(contexts.map(\.current)))
+        self.tenants = tenants
+    }
+
+    /// `contexts` has one context for each entry.
+    private func listings(_ contexts: [TLSContext]) -> [AuthorityTenants.Listing] {
+        zip(entries, contexts).map { ($0.listener.name, $1.clientAuthorities) }
     }
 
     package var isEmpty: Bool { entries.isEmpty }
@@ -76,7 +105,9 @@ package final class CertificateStore {
 
     /// Reloads the files. Only a listener's files, ciphers and groups are updated; its other
     /// options, and new listeners, require a restart.
-    package func reload(_ listeners: [ListenerConfiguration]) throws(TLSError) {
+    package func reload(_ listeners: [ListenerConfiguration], tenants: AuthorityTenants)
+        throws(TLSError)
+    {
         var fresh: [TLSContext] = []
         var changed = entries
         for index in changed.indices {
@@ -99,6 +130,8 @@ package final class CertificateStore {
                     TLSServerOptions(changed[index].listener),
                     ticketKeys: changed[index].ticketKeys))
         }
+        try tenants.check(listings(fresh))
+        self.tenants = tenants
         entries = changed
         for (entry, context) in zip(entries, fresh) { entry.contexts.replace(with: context) }
     }
@@ -111,7 +144,10 @@ package final class CertificateStore {
             let files = FileWatch(entry.listener.tlsFiles)
             do throws(TLSError) {
                 let options = try TLSServerOptions(entry.listener)
-                entry.contexts.replace(with: try .server(options, ticketKeys: entry.ticketKeys))
+                var all = contexts.map(\.current)
+                all[index] = try .server(options, ticketKeys: entry.ticketKeys)
+                try tenants.check(listings(all))
+                entry.contexts.replace(with: all[index])
                 entries[index].files = files
                 isAnyRenewed = true
             } catch {

@@ -1,6 +1,7 @@
 import Base
 import EventLoops
 import NodeServices
+import NodeSetup
 import Policy
 
 /// Applies renewed TLS files to the running node. Called by the thread that calls `reload`.
@@ -12,6 +13,14 @@ extension NodeAssembly {
             report(.reloadFailed(subject: ReloadSubject.certificates, reason: "\(error)"))
         }
         if isAnyRenewed { _ = applyCertificates(node) }
+    }
+
+    /// Logs the certificates in the ban file whose bans keep nobody out.
+    func reviewCertificateBans(_ configuration: Configuration) {
+        let bans = access.inspector.fileBans
+        for warning in certificates.banCheck.warnings(about: bans, configuration) {
+            environment.log(.warning, warning)
+        }
     }
 
     /// Disconnects the clients that the new contexts refuse, and reports the reload.

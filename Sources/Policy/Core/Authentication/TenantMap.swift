@@ -33,6 +33,15 @@ package struct TenantMap: Equatable, Sendable {
         return count > 0 ? map : nil
     }
 
+    /// The entries whose value is a `CertificateFingerprint`.
+    package var authorities: [CertificateFingerprint: TenantName] {
+        tenants.reduce(into: [:]) { all, entry in
+            if let fingerprint = CertificateFingerprint(entry.key.text) {
+                all[fingerprint] = entry.value
+            }
+        }
+    }
+
     /// Adds or replaces an entry. Returns an error message if it is invalid.
     package mutating func set(_ value: String, to tenant: String) -> String? {
         guard !value.isEmpty else { return "a value is empty; use tenancy.fallback for that" }
