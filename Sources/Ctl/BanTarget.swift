@@ -109,7 +109,6 @@ struct BanTarget {
     }
 
     private func sessions(in tenant: String?, online: String?) -> [JSONView<SessionBody>]? {
-        guard kind != .certificate else { return nil }
         let condition = kind == .network ? "address" : kind.rawValue
         var found: [JSONView<SessionBody>] = []
         for (owner, value) in readings(in: tenant) {

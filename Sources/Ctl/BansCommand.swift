@@ -70,6 +70,9 @@ struct BansCommand: ParsableCommand {
                 warnings += target.sparedTenants(beside: tenant)
             }
             let connected = target.connectedClients(in: tenant)
+            if connected == nil, kind == .certificate {
+                warnings.append("warning: cannot tell whether any client has this certificate")
+            }
             let body = JSONValue.body(
                 BanRequestBody.self,
                 [

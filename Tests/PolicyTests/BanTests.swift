@@ -24,13 +24,35 @@ struct BanTests {
         "an invalid line causes an error with its line number",
         arguments: [
             "client", "sensor a", "address 10.0.0.0/8", "network 10.0.0.1/8", "user a forever",
-            "client a tenant=", "client \"a",
+            "client a tenant=", "client \"a", "certificate 3f8a",
         ])
     func wrongLines(line: String) {
         let error = #expect(throws: PolicyFileError.self) {
             try BanFileDecoder.decode(Array("# bans\n\n\(line)\n".utf8), path: "bans")
         }
         #expect(error?.line == 3)
+    }
+
+    @Test("a certificate line bans in its tenant until it expires, and can be imported")
+    func certificateLines() throws {
+        let (one, other) = (Digest.sha256([1]), Digest.sha256([2]))
+        let text = Array(
+            """
+            certificate \(String(hexEncoding: one).uppercased()) tenant=acme until=2026-01-01
+            certificate \(String(hexEncoding: other))
+            """.utf8)
+        let table = BanTable().merging(try BanFileDecoder.decode(text, path: "bans"))
+        func bans(_ fingerprint: [UInt8], _ tenant: String, _ date: String = "2025-12-31") -> Bool {
+            table.bansCertificate(in: TenantName(tenant), WallTime(utc: date) ?? .zero) {
+                [Digest.sha256([3]), fingerprint]
+            }
+        }
+        #expect(bans(one, "acme") && bans(other, "acme") && bans(other, ""))
+        #expect(!bans(one, "other") && !bans(one, "") && !bans(one, "acme", "2026-01-01"))
+        let targets = [one, other].compactMap(CertificateFingerprint.init(bytes:))
+        #expect(
+            try BanFileDecoder.records(text, path: "bans").bans.map(\.target)
+                == targets.map { .certificate($0) })
     }
 
     @Test("a ban applies only in its tenant and until it expires")

@@ -2,6 +2,8 @@ import APIModel
 import Admin
 import Base
 import JSONCoding
+import NodeAPI
+import NodeServices
 import Policy
 
 /// Endpoints for the stored bans. A ban is identified by its target and its tenant.
@@ -63,8 +65,15 @@ enum BanEndpoint {
         if ban.tenant != nil, body.locked != false {
             ban.isLocked = request.writesLocked
         }
+        if case .certificate(let fingerprint) = ban.target {
+            let check = certificateCheck(request)
+            if check.isAuthority(fingerprint), let problem = check.problem(of: fingerprint) {
+                throw .invalidRecord("nothing is banned: " + problem)
+            }
+        }
         let applied = try await request.put(ban, subject)
         var view = BanBody(ban, applied.revision)
+        view.warnings = await certificateWarnings([ban.target], request)
         if let name = body.client ?? body.user, name.contains(where: "*,".contains) {
             view.warnings = [
                 "'\(name)' is one exact name, not a pattern or a list; write one ban per name, or "
@@ -72,6 +81,29 @@ enum BanEndpoint {
             ]
         }
         return applied.response(view)
+    }
+
+    private static func certificateCheck(_ request: AdminRequest) -> CertificateBanCheck {
+        CertificateBanCheck(
+            request.admin.clientAuthorities, AuthorityTenants(request.inspector.rule))
+    }
+
+    /// Says why stored bans of certificates may keep nobody out. Nil if there is no such reason.
+    private static func certificateWarnings(_ targets: [StoredBan.Target], _ request: AdminRequest)
+        async -> [String]?
+    {
+        let fingerprints = targets.compactMap { target -> CertificateFingerprint? in
+            if case .certificate(let fingerprint) = target { fingerprint } else { nil }
+        }
+        guard !fingerprints.isEmpty else { return nil }
+        var warnings = fingerprints.compactMap(certificateCheck(request).problem)
+        let nodes = try? await request.client.askEveryNode(.journal(.configuration, from: 0))
+        for journal in nodes?.journals ?? []
+        where RunningOptions.hasProxiedCertificates(in: journal.entries) {
+            warnings.append(CertificateBanCheck.proxyWarning)
+            break
+        }
+        return warnings.isEmpty ? nil : warnings
     }
 
     static func delete(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
@@ -92,7 +124,7 @@ enum BanEndpoint {
         try Problem.checkImportSize("bans", items.count)
         let locks = request.writesLocked
         let stored = request.configurationStore.snapshot
-        var (batch, unchanged) = ([StoredChange](), 0)
+        var (batch, targets, unchanged) = ([StoredChange](), [StoredBan.Target](), 0)
         for (index, item) in items.enumerated() {
             do throws(Problem) {
                 let tenant = item.tenant == nil ? standard : try request.tenant(named: item.tenant)
@@ -101,6 +133,7 @@ enum BanEndpoint {
                 ban.isLocked = locks && tenant != nil && item.locked != false
                 guard ban.until > now else { continue }
                 batch.append(try .checkedPut(ban))
+                targets.append(ban.target)
                 if stored.ban(ban.target, in: tenant)?.record.value == ban.value { unchanged += 1 }
             } catch {
                 throw error.about("bans", index)
@@ -110,6 +143,10 @@ enum BanEndpoint {
         var summary = try await request.importBatch(batch)
         summary.skipped = items.count - batch.count
         summary.unchanged = unchanged.nonZero
+        // An export may have the ban of a CA, so an import cannot refuse one.
+        if let warnings = await certificateWarnings(targets, request) {
+            summary.warnings = (summary.warnings ?? []) + warnings
+        }
         return .json(summary)
     }
 }

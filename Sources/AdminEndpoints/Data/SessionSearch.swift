@@ -2,6 +2,7 @@ import APIModel
 import Admin
 import Base
 import NodeAPI
+import Policy
 
 /// Finds the sessions of a tenant in the whole cluster, one page at a time.
 ///
@@ -10,7 +11,7 @@ import NodeAPI
 struct SessionSearch: Sendable {
     static let parameters =
         "tenant&prefix&online&user&address&node&filter&topic&limit&cursor&client&details&allTenants"
-        + "&certificateExpiresWithinSeconds"
+        + "&certificate&certificateExpiresWithinSeconds"
 
     var list: AdminList
     var start: PageCursor
@@ -36,9 +37,27 @@ struct SessionSearch: Sendable {
         {
             list.search.certificateEnd = request.wallTime.advanced(bySeconds: UInt64(seconds))
         }
+        if let text = request.query("certificate") {
+            list.search.certificate = try await Self.fingerprint(text, request.client).bytes
+        }
         list.limit = try request.limit()
         start = try PageCursor(request.query("cursor"))
         client = request.client
+    }
+
+    private static func fingerprint(_ text: String, _ client: AdminClient) async throws(Problem)
+        -> CertificateFingerprint
+    {
+        guard let fingerprint = CertificateFingerprint(text) else {
+            throw .badRequest(
+                "queryInvalid", "'certificate' must be " + CertificateFingerprint.form)
+        }
+        guard try await client.activeVersion().searchesByCertificate else {
+            throw .badRequest(
+                "queryInvalid",
+                "'certificate' needs a finished upgrade; run 'apus ctl cluster finalize'")
+        }
+        return fingerprint
     }
 
     /// The cursor is nil after the last page.

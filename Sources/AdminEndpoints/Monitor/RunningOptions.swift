@@ -89,6 +89,14 @@ struct RunningOptions: Sendable {
         }.map { $0[text: 1] }
     }
 
+    /// Whether a proxy verifies the client certificates of one of a node's listeners.
+    static func hasProxiedCertificates(in all: [JournalEntry]) -> Bool {
+        all.contains {
+            $0[text: 0] == Section.listeners.rawValue && $0[text: 2] == "proxyCertificate"
+                && $0[text: 3] != ListenerConfiguration.ClientCertificate.none.rawValue
+        }
+    }
+
     /// A node's options in a response.
     static func body(_ all: [JournalEntry], of origin: NodeOrigin) -> ConfigurationBody {
         func entries(_ section: Section) -> [JournalEntry] {

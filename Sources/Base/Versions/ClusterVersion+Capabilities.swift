@@ -3,6 +3,8 @@
 extension ClusterVersion {
     // MARK: Version 10
 
+    /// A search for sessions may name the certificate of their connection.
+    @inlinable package var searchesByCertificate: Bool { self >= .confinement }
     /// A resumed session moves its subscriptions to the mount point of its new connection.
     @inlinable package var movesMountPoints: Bool { self >= .confinement }
     /// A finished purge leaves a record that refuses the tenant's logins.

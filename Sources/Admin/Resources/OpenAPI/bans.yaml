@@ -94,7 +94,8 @@ schemas:
       network:
         description: A network such as 203.0.113.0/24.
       certificate:
-        description: The SHA-256 of a client certificate in hexadecimal digits, with or without colons.
+        description: The SHA-256 of a client certificate in hexadecimal digits, with or without colons. That of a CA
+          is refused; an import stores it with a warning.
       tenant:
         pattern: ^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$
         description: An alternative to the query parameter.

@@ -14,6 +14,7 @@ operations:
       topic: sessionTopic
       client: sessionClient
       details: sessionDetails
+      certificate: sessionFingerprint
       certificateExpiresWithinSeconds: sessionCertificate
     responses:
       200: One page of results.
@@ -58,6 +59,7 @@ operations:
       topic: sessionTopic
       client: sessionClient
       details: sessionDetails
+      certificate: sessionFingerprint
       certificateExpiresWithinSeconds: sessionCertificate
     responses:
       200: One page of results.
@@ -195,6 +197,13 @@ schemas:
 
 components:
   parameters:
+    sessionFingerprint:
+      name: certificate
+      in: query
+      description: Only clients that are connected with the certificate that has this SHA-256.
+      schema:
+        type: string
+        pattern: ^([0-9A-Fa-f]{2}:?){32}$
     sessionCertificate:
       name: certificateExpiresWithinSeconds
       in: query

@@ -5,6 +5,8 @@ import MQTT
 /// The conditions of a search for sessions, in addition to the client ID prefix and the presence in
 /// `AdminList`. All of them apply.
 package struct AdminSearch: Equatable, Sendable, WireRecord {
+    private static let fingerprintBytes = 32
+
     /// Whether `AdminList.pattern` is a whole client ID instead of a prefix.
     package var isExactID = false
     package var user: [UInt8]?
@@ -14,6 +16,8 @@ package struct AdminSearch: Equatable, Sendable, WireRecord {
     /// The client is connected with a certificate that ends before this time. Only workers know
     /// that too.
     package var certificateEnd: WallTime?
+    /// The SHA-256 of the client's certificate, or empty. See `searchesByCertificate`.
+    package var certificate: [UInt8] = []
     /// The node to which the client is connected.
     package var node: NodeID?
     /// Whether the page includes the selected subscriptions of each session.
@@ -24,7 +28,9 @@ package struct AdminSearch: Equatable, Sendable, WireRecord {
     package init() {}
 
     /// Whether it has a condition that no range can check.
-    package var needsConnection: Bool { network != nil || certificateEnd != nil }
+    package var needsConnection: Bool {
+        network != nil || certificateEnd != nil || !certificate.isEmpty
+    }
 
     /// Requires any subscription.
     package mutating func requireSubscription() { selector = .all }
@@ -50,9 +56,13 @@ package struct AdminSearch: Equatable, Sendable, WireRecord {
     package static var blank: Self { Self() }
 
     package mutating func code(_ wire: inout Wire) {
-        let flags = wire.flags(atMost: 3)
+        let flags = wire.flags(atMost: 7)
         wire.flag(&isExactID, flags[1])
         wire.field(&certificateEnd, flags[2])
+        if wire.has(flags[4], if: !certificate.isEmpty) {
+            wire.bytes16(&certificate)
+            wire.require(certificate.count == Self.fingerprintBytes)
+        }
         wire.bytes16(&user)
         wire.network(&network)
         wire.field(&node)

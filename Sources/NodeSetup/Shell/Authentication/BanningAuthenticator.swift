@@ -24,8 +24,8 @@ struct BanningAuthenticator: Authenticator {
     /// The ban checks before (`bansRequest`) and after (`bansClient`) authentication.
     let bansRequest: @Sendable (AuthenticationRequest) -> BanSource?
     let bansClient: @Sendable (ClientIdentity) -> BanSource?
-    /// Whether a certificate in DER is banned in the whole cluster or in a tenant.
-    let bansCertificate: @Sendable ([UInt8], TenantName?) -> Bool
+    /// Where a certificate in DER is banned, for the whole cluster or for a tenant.
+    let bansCertificate: @Sendable ([UInt8], TenantName?) -> BanSource?
 
     var methods: [String] { inner.methods }
 
@@ -36,14 +36,15 @@ struct BanningAuthenticator: Authenticator {
             return .refused(source.refusal("banned by client ID or address"))
         }
         let certificate = request.certificate?.der ?? []
-        let certificateRefusal = BanSource.store.refusal("banned by certificate")
-        if bansCertificate(certificate, nil) { return .refused(certificateRefusal) }
+        if let source = bansCertificate(certificate, nil) {
+            return .refused(source.refusal("banned by certificate"))
+        }
         let (clientID, address) = (request.clientID, request.address)
         let check = LoginCheck { [bansClient, bansCertificate] principal in
-            var refusal = bansClient(
-                ClientIdentity(principal, clientID: clientID, address: address))?
-                .refusal("banned by name")
-            if bansCertificate(certificate, principal.tenant) { refusal = certificateRefusal }
+            let client = ClientIdentity(principal, clientID: clientID, address: address)
+            var refusal =
+                bansCertificate(certificate, principal.tenant)?.refusal("banned by certificate")
+                ?? bansClient(client)?.refusal("banned by name")
             refusal?.principal = principal
             return refusal
         }

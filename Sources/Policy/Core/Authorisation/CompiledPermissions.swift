@@ -353,7 +353,7 @@ private struct AccessRows: ~Copyable, @unchecked Sendable {
 
 extension CompiledPermissions {
     package static let bannedCertificate = noAccess(
-        .ban("the client's certificate is banned; see 'apus ctl bans list'"))
+        .ban("the client's certificate is banned; see 'apus ctl bans list' and the ban file"))
 
     /// The permissions of a client that may no longer be connected.
     package static func noAccess(_ cause: EventCause) -> CompiledPermissions {

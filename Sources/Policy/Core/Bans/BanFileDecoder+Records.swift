@@ -29,6 +29,9 @@ extension BanFileDecoder {
         if ["address", "network"].contains(words[0]), let network = IPNetwork(words[1]) {
             ban.target = .network(network)
         }
+        if words[0] == "certificate", let fingerprint = CertificateFingerprint(words[1]) {
+            ban.target = .certificate(fingerprint)
+        }
         for (name, value) in words.dropFirst(2).compactMap({ $0.cut(at: "=") }) {
             if name == "tenant" { ban.tenant = TenantName(value) }
             if name == "until", let time = WallTime(utc: value) { ban.until = time }

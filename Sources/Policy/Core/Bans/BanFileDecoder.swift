@@ -8,13 +8,14 @@ import Base
 ///   user     acme/mallory    until=2026-12-31T12:00:00Z
 ///   address  203.0.113.9     until=2027-01-01
 ///   network  2001:db8::/32
+///   certificate 3f8a61c0d27be94455a0c1d9e8b7f6a5d4c3b2a1908f7e6d5c4b3a2918070605
 /// ```
 /// Each line is one ban. `until` is in UTC; a ban without it never expires. An empty file is valid.
 package struct BanFileDecoder {
     /// The maximum number of bans in one file.
     package static let bansMax = 100_000
 
-    private static let kinds = ["client", "user", "address", "network"]
+    private static let kinds = ["client", "user", "address", "network", "certificate"]
 
     private var count = 0
     private var table = BanTable()
@@ -35,7 +36,7 @@ package struct BanFileDecoder {
         guard words.count >= 2 else {
             throw line.error(
                 "is an incomplete ban",
-                "write client, user, address or network, then a space and the name or address")
+                "write client, user, address, network or certificate, then a space and the name")
         }
         let (kind, name) = (words[0].text, words[1].text)
         guard Self.kinds.contains(kind) else {
@@ -46,6 +47,14 @@ package struct BanFileDecoder {
             throw line.error("exceeds the limit of \(Self.bansMax) bans", "ban whole networks")
         }
         if !words[1].isQuoted { try checkUnquoted(name, line) }
+        if kind == "certificate" {
+            guard let fingerprint = CertificateFingerprint(name) else {
+                throw line.error(
+                    "\(name.excerpt) is not a fingerprint",
+                    "write only the digits of " + CertificateFingerprint.form)
+            }
+            return table.banCertificate(fingerprint, try Self.ban(words.dropFirst(2), line))
+        }
         let ban = try Self.ban(words.dropFirst(2), line)
         switch kind {
         case "client": table.banClient(name, ban)

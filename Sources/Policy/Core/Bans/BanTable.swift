@@ -1,6 +1,7 @@
 import Base
 
-/// The banned client IDs, users and networks. A ban overrides authenticators and access rules.
+/// The banned client IDs, users, networks and certificates. A ban overrides authenticators and
+/// access rules.
 ///
 /// A value type that is replaced as a whole when the ban file is reloaded. Bounded by
 /// `BanFileDecoder.bansMax`.
@@ -20,11 +21,16 @@ package struct BanTable: Equatable, Sendable {
     private var clients: [ExactName: [Ban]] = [:]
     private var users: [ExactName: [Ban]] = [:]
     private var networks: [(network: IPNetwork, ban: Ban)] = []
+    private var certificates: [CertificateFingerprint: [Ban]] = [:]
     package internal(set) var warnings = FileWarnings()
 
     package init() {}
 
-    package var isEmpty: Bool { clients.isEmpty && users.isEmpty && networks.isEmpty }
+    package var isEmpty: Bool {
+        clients.isEmpty && users.isEmpty && networks.isEmpty && certificates.isEmpty
+    }
+
+    package var bannedCertificates: [CertificateFingerprint] { Array(certificates.keys) }
 
     mutating func banClient(_ clientID: String, _ ban: Ban) {
         clients[ExactName(clientID), default: []].append(ban)
@@ -36,12 +42,17 @@ package struct BanTable: Equatable, Sendable {
 
     mutating func banNetwork(_ network: IPNetwork, _ ban: Ban) { networks.append((network, ban)) }
 
+    mutating func banCertificate(_ fingerprint: CertificateFingerprint, _ ban: Ban) {
+        certificates[fingerprint, default: []].append(ban)
+    }
+
     /// Returns a table with the bans of both tables.
     package func merging(_ other: BanTable) -> BanTable {
         var table = self
         table.clients.merge(other.clients, uniquingKeysWith: +)
         table.users.merge(other.users, uniquingKeysWith: +)
         table.networks += other.networks
+        table.certificates.merge(other.certificates, uniquingKeysWith: +)
         return table
     }
 
@@ -64,6 +75,17 @@ package struct BanTable: Equatable, Sendable {
             || bans(client.address, where: here)
     }
 
+    /// Returns whether a certificate is banned in all tenants or in `tenant`. `fingerprints`
+    /// returns those of `CertificateFingerprints`, and is called only if any certificate is banned.
+    package func bansCertificate(
+        in tenant: TenantName?, _ now: WallTime, fingerprints: () -> [[UInt8]]
+    ) -> Bool {
+        guard !certificates.isEmpty else { return false }
+        return fingerprints().compactMap(CertificateFingerprint.init(bytes:))
+            .flatMap { certificates[$0] ?? [] }
+            .contains { now < $0.until && ($0.tenant == nil || $0.tenant == tenant) }
+    }
+
     private func bans(_ address: IPAddress?, where holds: (Ban) -> Bool) -> Bool {
         guard !networks.isEmpty, let address else { return false }
         return networks.contains { $0.network.contains(address) && holds($0.ban) }
@@ -71,6 +93,7 @@ package struct BanTable: Equatable, Sendable {
 
     package static func == (left: Self, right: Self) -> Bool {
         left.clients == right.clients && left.users == right.users
+            && left.certificates == right.certificates
             && left.networks.elementsEqual(right.networks) { $0 == $1 }
     }
 }

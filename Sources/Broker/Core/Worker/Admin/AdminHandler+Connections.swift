@@ -82,7 +82,8 @@ extension AdminHandler {
                 if let session = services.sessions.session(at: index),
                     session.pointee.phase == .live,
                     session.pointee.tenant == tenant,
-                    list.admits(session, services.sessions.certificates)
+                    list.admits(session, services.sessions.certificates),
+                    presents(session, list.search.certificate, &cost)
                 {
                     goesOn = visit(session, &cost)
                 }
@@ -93,6 +94,21 @@ extension AdminHandler {
         let next = WorkerIndex(own.worker.rawValue + 1)
         let isLast = Int(next.rawValue) >= services.host.workers
         return isLast ? [] : AdminWorkerCursor(worker: next, cell: 0).bytes
+    }
+
+    /// What hashing a certificate and its twins costs, in cells of a scan.
+    private static var certificateCost: Int { 32 }
+
+    /// Whether a ban of the fingerprint would match the connection. An empty one matches all.
+    private func presents(_ session: SessionHandle, _ fingerprint: [UInt8], _ cost: inout Int)
+        -> Bool
+    {
+        guard !fingerprint.isEmpty else { return true }
+        guard services.sessions.certificates[session.index] != nil,
+            let der = services.port.encodedCertificate(of: session.pointee.connection)
+        else { return false }
+        cost += Self.certificateCost
+        return CertificateFingerprints.all(of: der).contains(fingerprint)
     }
 
     private func subscriptions(
