@@ -33,7 +33,8 @@ final class WebhookEndpoint: Sendable {
     /// The outcome of one request.
     private enum Attempt {
         case delivered
-        case failed(String)
+        /// An outage is a failure that says nothing about the batch.
+        case failed(String, isOutage: Bool)
         case rejected(String)
         case tooLarge
     }
@@ -188,7 +189,8 @@ final class WebhookEndpoint: Sendable {
         let body = Array("{\"events\":[".utf8) + items + Array("]}".utf8)
         let digits = String(hexEncoding: SecureRandom.bytes(16))
         let id = "msg_" + digits
-        let start = environment.clock()
+        var failedAt = environment.clock()
+        var retries = WebhookRetryTime()
         var delay = Self.firstRetryDelay
         while true {
             let attempt = await post(body, id: id)
@@ -197,8 +199,11 @@ final class WebhookEndpoint: Sendable {
             let (retryTime, wasHurried) = state.withLock {
                 ($0.settings.options.retryTime, $0.isHurried)
             }
-            guard case .failed(let reason) = attempt, environment.clock() < start + retryTime
-            else { return attempt }
+            guard case .failed(let reason, let isOutage) = attempt else { return attempt }
+            let now = environment.clock()
+            retries.recordFailure(after: now - failedAt, isOutage: isOutage)
+            failedAt = now
+            if retries.isOver(limit: retryTime) { return attempt }
             warn("\(reason); retrying")
             await pause(delay) { $0.isHurried && !wasHurried }
             if state.withLock({ $0.isClosed }) { return attempt }
@@ -219,9 +224,13 @@ final class WebhookEndpoint: Sendable {
             if (200..<300).contains(status) { return .delivered }
             if status == 413 { return .tooLarge }
             let reason = "the server responded with status \(status)"
-            return Self.finalStatuses.contains(status) ? .rejected(reason) : .failed(reason)
+            if Self.finalStatuses.contains(status) { return .rejected(reason) }
+            return .failed(reason, isOutage: WebhookRetryTime.outageStatuses.contains(status))
         } catch {
-            return .failed(error.description)
+            return switch error {
+            case .busy, .unreachable: .failed(error.description, isOutage: true)
+            case .timedOut, .failed: .failed(error.description, isOutage: false)
+            }
         }
     }
 
@@ -230,7 +239,7 @@ final class WebhookEndpoint: Sendable {
             switch outcome {
             case .delivered: nil
             case .tooLarge: "the server responded with status 413"
-            case .failed(let reason), .rejected(let reason): reason
+            case .failed(let reason, _), .rejected(let reason): reason
             }
         let (hasRecovered, hasDiscards) = state.withLock { state in
             guard !state.isClosed else { return (false, false) }

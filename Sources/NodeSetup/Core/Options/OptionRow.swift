@@ -154,9 +154,7 @@ extension OptionRow {
         _ name: String, _ path: WritableKeyPath<Root, Duration> & Sendable,
         _ range: ClosedRange<Duration>, _ change: OptionChange, _ reason: String
     ) -> OptionRow {
-        let valid =
-            "a duration (with ms, s, m, h, d), \(Units.text(duration: range.lowerBound)) to "
-            + Units.text(duration: range.upperBound)
+        let valid = durations(in: range)
         return scalar(
             name, valid, change, reason, read: { Units.text(duration: $0[keyPath: path]) }
         ) { root, text in
@@ -164,6 +162,27 @@ extension OptionRow {
             root[keyPath: path] = value
             return true
         }
+    }
+
+    /// A duration for which 0 has a meaning of its own. `auto` is nil.
+    static func automaticDuration(
+        _ name: String, _ path: WritableKeyPath<Root, Duration?> & Sendable,
+        _ range: ClosedRange<Duration>, _ change: OptionChange, _ reason: String
+    ) -> OptionRow {
+        scalar(
+            name, "auto, or " + durations(in: range), change, reason,
+            read: { $0[keyPath: path].map { Units.text(duration: $0) } ?? "auto" }
+        ) { root, text in
+            let value = Units.duration(text)
+            guard value.map(range.contains) ?? (text == "auto") else { return false }
+            root[keyPath: path] = value
+            return true
+        }
+    }
+
+    private static func durations(in range: ClosedRange<Duration>) -> String {
+        "a duration (with ms, s, m, h, d), \(Units.text(duration: range.lowerBound)) to "
+            + Units.text(duration: range.upperBound)
     }
 
     static func choice<Value: RawRepresentable<String> & CaseIterable & Sendable>(

@@ -11,7 +11,8 @@ package struct WebhookConfiguration: Equatable, Sendable {
     package var batchSize = 1_000
     package var batchDelay = Duration.milliseconds(100)
     package var timeout = Duration.seconds(10)
-    package var retryTime = Duration.seconds(3_600)
+    /// Nil for `auto`.
+    package var retryTime: Duration?
     package var queueBytes = 64 << 20
 
     package init() {}
@@ -48,9 +49,10 @@ package struct WebhookConfiguration: Equatable, Sendable {
         .duration(
             "webhooks.timeout", \.webhooks.timeout, .milliseconds(100)...(.seconds(600)), .reload,
             "Timeout for one request."),
-        .duration(
+        .automaticDuration(
             "webhooks.retryTime", \.webhooks.retryTime, .zero...(.seconds(604_800)), .reload,
-            "How long a failed batch is retried before it is discarded."),
+            "How long a failed batch is retried before it is discarded. With `auto`, that is 1h, "
+                + "not counting the time without a connection or with status 429, 502, 503 or 504."),
         .bytes(
             "webhooks.queueBytes", \.webhooks.queueBytes, 4_096...(1 << 36), .reload,
             "Memory for the events that wait for one URL. Beyond it, the tenant with the most "
