@@ -16,6 +16,8 @@ enum ExportFile {
     typealias Entry = (line: TextLine, record: ExportedRecord)
 
     private static let version = 1
+    /// A tenant's setting in the exports of 0.8.0 to 0.10.0. All tenants now behave as with false.
+    private static let formerSetting = "CompatibleWithRelease6"
 
     static var start: JSONValue { ["kind": "start", "version": .integer(version)] }
     static var end: JSONValue { ["kind": "end"] }
@@ -28,14 +30,16 @@ enum ExportFile {
         let items = try CtlError.reading {
             try JSONRecords.read(withoutComments(bytes), path: path)
         }
-        let warnings = try checkFrame(items.map(\.json), path: path)
+        var warnings = try checkFrame(items.map(\.json), path: path)
         var entries: [Entry] = []
         var lineNumbers: [ExportedRecord.Identity: Int] = [:]
         for (line, json) in items where json["kind"] != "start" && json != end {
             do {
                 let kind = try ExportedRecord.kind(of: json)
                 guard kinds.contains(kind) else { continue }
-                let record = try ExportedRecord(kind, json)
+                let (current, warning) = withoutFormerSetting(json)
+                if let warning { warnings.append("\(line.path):\(line.number): \(warning)") }
+                let record = try ExportedRecord(kind, current)
                 if let first = lineNumbers.updateValue(line.number, forKey: record.identity) {
                     throw CtlError(.usage, "would replace what line \(first) stores; remove one")
                 }
@@ -46,6 +50,20 @@ enum ExportFile {
             }
         }
         return (entries, warnings)
+    }
+
+    /// An export is stored data, so an import skips the setting as a data directory does.
+    private static func withoutFormerSetting(_ item: JSONValue) -> (JSONValue, warning: String?) {
+        guard let settings = item["settings"], let value = settings[formerSetting] else {
+            return (item, nil)
+        }
+        let warning =
+            "\(formerSetting) no longer exists, and is skipped; check the tenant's stream readers "
+            + "and HTTP sinks as the changelog of 0.11.0 describes"
+        return (
+            item.setting("settings", to: settings.setting(formerSetting, to: nil)),
+            value == .flag(false) ? nil : warning
+        )
     }
 
     /// Empties the lines that begin with `#` or `//`. No string of JSON has a line break, so such a

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the data directories of a release into format-N/, for released.py to open in every later release.
+"""Writes the data directories and the export of a release into format-N/, for every later release to open.
 
 The content is what released.py describes. Half of it is written before an orderly stop, and half before a kill.
 """
@@ -65,6 +65,7 @@ def publish(node, numbers):
 
 
 def fill(cluster):
+    """Returns the export of the configuration."""
     cluster.start()
     node = cluster.nodes[0]
     create_sessions(node)
@@ -87,7 +88,10 @@ def fill(cluster):
     format8.finish(node)
     format9.finish(node)
     configure(node)
+    export = node.ctl("export", "-")
+    export.check_returncode()
     cluster.kill()
+    return export.stdout
 
 
 def without_owner(member):
@@ -114,10 +118,12 @@ def main():
             folders = [directory / f"data-{number + 1}" for number in range(count)]
             for folder in folders:
                 folder.mkdir()
-            fill(stack.enter_context(Cluster(binary, directory)))
+            export = fill(stack.enter_context(Cluster(binary, directory)))
             release = HERE / f"format-{(folders[0] / 'format').read_text().split()[-1]}"
             release.mkdir(exist_ok=True)
             pack(folders, release / f"{name}.tar.xz")
+            if count == 1:
+                (release / "export.jsonl").write_text(export)
     subprocess.run([sys.executable, HERE / "released.py", binary, "--record", release], check=True)
 
 
