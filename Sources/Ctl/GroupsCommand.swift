@@ -105,10 +105,10 @@ struct GroupsCommand: ParsableCommand {
     /// `apus ctl groups delete`.
     struct Delete: CtlSubcommand {
         static let configuration = CommandConfiguration(
-            abstract: "Make a group ordinary again. Without members, it loses its messages.")
+            abstract: "Make a group ordinary again, so that it ends with its last member.")
 
         @OptionGroup var target: Target
-        @Flag(help: "Also if that discards dead letters.") var purge = false
+        @Flag(help: "Also if it has queued messages or dead letters.") var purge = false
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             try api.send(.delete, target.path.with(["purge": purge ? "true" : nil]))

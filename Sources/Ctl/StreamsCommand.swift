@@ -221,9 +221,10 @@ struct StreamsCommand: ParsableCommand {
             abstract: "Delete a stream with its messages.")
 
         @OptionGroup var target: Target
+        @Flag(help: "Also if a sink has not read all of them.") var purge = false
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
-            try api.send(.delete, target.path)
+            try api.send(.delete, target.path.with(["purge": purge ? "true" : nil]))
             return .done("deleted", "The stream \(target.name)")
         }
     }

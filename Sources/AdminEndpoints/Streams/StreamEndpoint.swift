@@ -19,7 +19,7 @@ enum StreamEndpoint {
         Route("GET /api/v1/streams?tenant&topic", .viewer, .tenant, list),
         Route("GET \(one)?tenant", .viewer, .tenant, show),
         Route("PUT \(one)?tenant&acceptLoss&checkLoss", .admin, .tenant, put),
-        Route("DELETE \(one)?tenant", .admin, .tenant, delete),
+        Route("DELETE \(one)?tenant&purge", .admin, .tenant, delete),
         Route("GET \(one)/messages?\(search)&order&limit", .viewer, .tenant, messages),
         Route("GET \(one)/series?\(search)&field&step", .viewer, .tenant, series),
         Route("POST \(one)/purge?tenant", .operator, .tenant, purge),
@@ -142,9 +142,11 @@ enum StreamEndpoint {
     private static func delete(_ request: AdminRequest) async throws(Problem) -> Output<Never> {
         let record = try find(request).record
         let condition = try request.condition(on: record.key)
+        let purges = try request.flag("purge") == true
         try await run(request) {
-            try SinkAdministration(role: .sink, channel: $0.channel)
-                .requireNoHandoverBacklog(in: record)
+            let sinks = SinkAdministration(role: .sink, channel: $0.channel)
+            try sinks.requireNoHandoverBacklog(in: record)
+            if !purges { try sinks.requireNoUnreadMessages(in: record) }
             try $0.keepPrefixes(of: record.tenant)
             try $0.delete(record, if: condition)
         }

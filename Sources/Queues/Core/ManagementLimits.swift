@@ -12,6 +12,9 @@ package enum ManagementLimits {
     /// The timeout of a request to a range, and that of an operator's whole request.
     package static let requestTime = Duration.seconds(3)
     package static let operationTime = Duration.seconds(10)
+    /// How long a change waits for the messages that it would discard. The rest of `operationTime`
+    /// is left for the change itself.
+    static let drainTime = Duration.seconds(3)
     /// The pause while this node applies a committed change, which takes about one turn.
     static let applyPause = Duration.milliseconds(2)
     /// The pause while a range has no room for another read, which takes about one read from disk.

@@ -6,7 +6,7 @@ package struct QueueError: Error, Equatable, CustomStringConvertible {
     package enum Kind: String, Sendable {
         case unavailable, notFound, definitionInvalid, conditionFailed, notEmpty
         case conflict, quotaExceeded, queryInvalid
-        /// A new definition would discard stored messages.
+        /// A new definition or a deletion would discard stored messages.
         case wouldDiscard
         /// A change may have taken effect, or will.
         case unknown
@@ -28,6 +28,13 @@ package struct QueueError: Error, Equatable, CustomStringConvertible {
             .unknown,
             "the change of \(subject) is stored, but not yet in force on every queue; see "
                 + "`apus ctl cluster status`, and repeat the request to wait for it")
+    }
+
+    package static func wouldDiscard(deleting subject: String, _ cause: String) -> QueueError {
+        QueueError(
+            .wouldDiscard,
+            "\(subject): \(cause); nothing was deleted, so retry when they are delivered, or use "
+                + "purge=true or --purge to discard them")
     }
 
     package static func lossUnknown(_ subject: String) -> QueueError {

@@ -13,8 +13,12 @@ struct ConnectorAssignment: Sendable {
     init(_ stored: Versioned<StoredConnector>, in configuration: StoredConfiguration)
         throws(QueueError)
     {
-        let definition = try ConnectorDefinition(running: stored.record)
+        var definition = try ConnectorDefinition(running: stored.record)
             .following(release6: stored.record.followsRelease6(in: configuration))
+        if var sink = definition.sink {
+            sink.keep(stored.record.earlier)
+            definition = .sink(sink)
+        }
         var paired: [LoopGuard] = []
         if let source = definition.source {
             for other in configuration.connectors.map(\.record)

@@ -35,7 +35,8 @@ package struct SinkMachine {
 
     private let bytesMax: Int
     private let delay: Duration
-    private let condition: Condition?
+    /// See `SinkDefinition.conditions`.
+    private let conditions: [Condition?]
     private let loopGuard: LoopGuard?
     private let hasProgressMark: Bool
     private var waiting = WaitingMessages()
@@ -65,7 +66,7 @@ package struct SinkMachine {
         refusals = RefusalRun(blockAfter: sink.blockAfter, isBridge: isBridge)
         bytesMax = batch?.bytes ?? sink.batch.bytes
         delay = sink.batch.delay
-        condition = sink.condition
+        conditions = sink.conditions
         self.loopGuard = loopGuard
         hasProgressMark = sink.hasProgressMark
         cutoff = OutageCutoff(sink)
@@ -78,7 +79,7 @@ package struct SinkMachine {
         refusals = RefusalRun(blockAfter: 0)
         bytesMax = ManagementLimits.writeBytes
         delay = .zero
-        condition = nil
+        conditions = []
         loopGuard = nil
         hasProgressMark = false
         size = BatchSize(most: ManagementLimits.writeMessages)
@@ -98,7 +99,8 @@ package struct SinkMachine {
     package mutating func add(_ message: SinkMessage, _ receipt: QueueReceipt, now: Instant) {
         var message = message
         let propertyBytes = message.properties.count
-        guard condition?.matches(message) != false else {
+        guard conditions.isEmpty || conditions[Int(message.selection)]?.matches(message) != false
+        else {
             counts.filtered += 1
             return finished.append(receipt)
         }

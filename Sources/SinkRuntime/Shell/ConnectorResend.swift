@@ -26,7 +26,8 @@ struct ConnectorResend {
         var inbound = [(index: Int, message: SinkMessage)]()
         for (index, letter) in letters.enumerated() {
             guard letter.message.clientID == record.inboundPublisher else {
-                outbound.append(index)
+                failures[index] = exclusion(of: letter.message)
+                if failures[index] == nil { outbound.append(index) }
                 continue
             }
             do { inbound.append((index, try prepare(letter))) } catch { failures[index] = error }
@@ -43,6 +44,13 @@ struct ConnectorResend {
             failures[inbound[rejection.offset].index] = ConnectorFailure(.message, rejection.reason)
         }
         return failures
+    }
+
+    /// A letter stays if the sink would remove it from its queue unsent.
+    private func exclusion(of message: SinkMessage) -> ConnectorFailure? {
+        guard assignment.definition.sink?.condition?.matches(message) == false else { return nil }
+        return ConnectorFailure(
+            .message, "the sink's 'where' no longer selects the letter; change that, or purge it")
     }
 
     /// Lets the age for `outageMaxAge` count from the replay, because the sink drops what is older

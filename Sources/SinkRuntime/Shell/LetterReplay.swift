@@ -113,7 +113,7 @@ struct LetterReplay {
 /// What a replay has done with the dead letters.
 package struct ReplayCounts: Sendable {
     package var replayed = 0
-    /// Received messages that still cannot be published.
+    /// Received messages that still cannot be published, and those that `where` now excludes.
     package var kept = 0
     /// Those for which there was no time.
     package var remaining = 0

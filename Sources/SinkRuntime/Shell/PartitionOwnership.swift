@@ -218,7 +218,7 @@ final class PartitionOwnership {
 extension StoredConnector {
     fileprivate func runs(like other: StoredConnector) -> Bool {
         definition == other.definition && overridesOrigin == other.overridesOrigin
-            && (handover != nil || other.handover == nil)
+            && earlier == other.earlier && (handover != nil || other.handover == nil)
             && handover?.interimFilters == other.handover?.interimFilters
     }
 }

@@ -58,13 +58,8 @@ package struct SinkAdministration {
             _ = try StreamFeeder.cursor(for: sink, in: channel.currentConfiguration(), channel)
         }
         var isNew = false
-        var warnings: [String] = []
-        func loss(_ old: StoredConnector, _: StoredConnector) throws(QueueError) -> String? {
-            if acceptsLoss { return nil }
-            let found = try ConnectorLoss(from: old, to: definition, channel)
-            warnings = found.warnings
-            return found.cause
-        }
+        var found: ConnectorLoss?
+        func loss(_: StoredConnector, _: StoredConnector) -> String? { found?.cause }
         let stored = try update(new.name, if: condition, loss: loss) {
             old, all throws(QueueError) in
             isNew = old == nil
@@ -80,9 +75,29 @@ package struct SinkAdministration {
                 record.handover = definition.handover(replacing: old, in: all)
             }
             if pauses { record.isPaused = true }
+            found = nil
+            guard let old, !old.isDeleted, old.definition != record.definition else {
+                return record
+            }
+            if !acceptsLoss { found = try ConnectorLoss(from: old, to: definition, channel) }
+            if found?.cause == nil {
+                record.earlier = try selections(of: old, changingTo: definition, acceptsLoss)
+            }
             return record
         }
-        return (try waitUntilInForce(awaitHandover(of: stored)), isNew, warnings)
+        return (try waitUntilInForce(awaitHandover(of: stored)), isNew, found?.warnings ?? [])
+    }
+
+    /// Accepting a loss never discards what can be kept, because one flag covers a whole import.
+    private func selections(
+        of old: StoredConnector, changingTo new: ConnectorDefinition, _ acceptsLoss: Bool
+    ) throws(QueueError) -> EarlierSelections {
+        do {
+            return try SelectionKeeper(from: old, to: new, channel)?.selections() ?? old.earlier
+        } catch {
+            guard acceptsLoss else { throw .lossUnknown(old.subject) }
+            return old.earlier
+        }
     }
 
     /// Waits until the new source gets all messages, and then briefly for the rest of the old one.

@@ -13,6 +13,8 @@ final class SinkDelivery {
     private let batchBytes: Int
     /// From this size, the waiting messages keep later ones out of the queue.
     private let crowdingBytes: UInt64
+    /// The last message that each earlier definition selects.
+    private let selectionEnds: [UInt64]
     private var machine: SinkMachine
     private var nextSample = Instant.zero
     /// When the destination last confirmed a message.
@@ -35,6 +37,8 @@ final class SinkDelivery {
         crowdingBytes = (run.definition.queueLimits.bytesMax &- 1) / StreamFeeder.fillDivisor
         reader = QueueReader(run.queue, run.epoch, window: usualWindow)
         gate = HandoverGate(run, sink)
+        selectionEnds = run.record.earlier.lastSequences(
+            partition: run.partition, incarnation: run.incarnation)
         let loopGuard: LoopGuard? =
             switch sink.destination {
             case .mqtt(let bridge): LoopGuard(run.record, allowsReplies: bridge.keepsMessages)
@@ -78,6 +82,9 @@ final class SinkDelivery {
             var message = entry
             message.correctFutureTime(wallTime: wallTime, clusterTime: clusterTime)
             (message.id.incarnation, message.id.partition) = (incarnation, partition)
+            if let index = selectionEnds.firstIndex(where: { receipt.sequence <= $0 }) {
+                message.selection = UInt8(index + 1)
+            }
             if let gate { return gate.hold(message, receipt) }
             machine.add(message, receipt, now: now)
         }

@@ -55,7 +55,7 @@ class BackendTests(harness.ClusterTest):
         wait_until(lambda: second.receive().topic == "jobs/last")
         self.assertEqual(self.node.api("PUT", "/groups/one", {"filter": "other"}).status, 422)
         second.client.disconnect()
-        self.ctl("groups", "delete", "one")
+        self.ctl("groups", "delete", "one", "--purge")
         wait_until(lambda: self.connect(self.node).publish("jobs/0") == 16, "the group has no route")
 
     def test_a_declared_group_keeps_its_backlog_when_its_clean_member_crashes(self):

@@ -141,9 +141,6 @@ class ImportCheckTests(harness.ClusterTest):
         self.store(sink("queued"))
         self.fill("queued")
         self.assert_loses("queueBytes", sink("queued", queueBytes="8KiB", whenFull="dropOldest"))
-        self.store(sink("queued", where="qos > 0"))
-        self.assert_warns("'where'", sink("queued", where="qos >= 0"))
-        self.assertIn("'where'", self.put(sink("queued", where="qos >= 0")).json["warnings"][0])
         young = text_of(sink("queued", outageMaxAge="1s"))
         harness.wait_until(lambda: "outageMaxAge" in self.node.ctl("import", "-", "--dry-run", stdin=young).stderr)
         self.store(sink("queued", queueBytes="1MiB", whenFull="dropOldest", outageMaxAge="1h"))
@@ -188,7 +185,8 @@ class ImportCheckTests(harness.ClusterTest):
         self.fill("unread")
         harness.wait_until(lambda: self.node.api("GET", "/sinks/unread").json["backlog"] > 0)
         self.assert_loses("'from'", sink("unread", **{"from": {"stream": "t"}}))
-        self.assert_warns("'topics'", sink("unread", topics=["other"], **source))
+        self.assert_loses("'where' can drop 10 messages", sink("unread", where="qos > 1", **source))
+        self.assert_loses("'topics' can drop 10 messages", sink("unread", topics=["other"], **source))
         self.store(sink("unread", topics=["in", "other"], **source))
 
     def test_a_session_keeps_its_queue(self):

@@ -280,7 +280,10 @@ class SinkTests(ReaderTest):
 
     def test_a_recreated_stream_counts_the_unread_messages_and_is_read_from_its_beginning(self):
         web, _ = self.start_sink("renewed")
-        self.assertEqual(self.node.api("DELETE", "/streams/renewed").status, 204)
+        refusal = self.node.api("DELETE", "/streams/renewed")
+        self.assertEqual((refusal.status, refusal.json["code"]), (409, "wouldDiscard"))
+        self.assertRegex(refusal.json["detail"], "sink 'renewed' has not read 50 .*--purge")
+        self.assertEqual(self.node.ctl("streams", "delete", "renewed", "--purge").returncode, 0)
         self.define("renewed")
         self.publish("renewed/a", ["new"])
         self.node.api("POST", "/sinks/renewed/resume")

@@ -59,7 +59,7 @@ export function askToWithdraw({ tenant, reload }, { name, group, members, queued
   openDialog({ title: "Make this group ordinary?", action: "Withdraw", isDestructive: true },
     [
       facts({ Group: mono(name), "Messages that are lost": count(members ? 0 : queuedMessages) }),
-      checkbox("Also discard its dead letters", "purge"),
+      checkbox("Also if it has queued messages or dead letters", "purge"),
     ],
     async ({ purge }) => {
       await request("DELETE", pathOf(group), { tenant, purge: purge ? "true" : undefined });

@@ -5,7 +5,7 @@ import { get, hasStatus, ifUnchanged, request } from "./api.js";
 import { numberColumn, tenantColumns, textColumn, timeColumn, wordColumn } from "./columns.js";
 import { confirmingLoss, openDialog } from "./dialog.js";
 import { bytes, count, moment } from "./format.js";
-import { button, form, input, submitButton, tenantInput } from "./forms.js";
+import { button, checkbox, form, input, submitButton, tenantInput } from "./forms.js";
 import { live } from "./live.js";
 import { go } from "./location.js";
 import { storedHistory, streamPath } from "./stream-history.js";
@@ -152,9 +152,12 @@ function askToPurge({ name, tenant }) {
 /** @param {Stream} stream */
 function askToDelete({ name, tenant, messages }) {
   openDialog({ title: "Delete this stream?", action: "Delete", isDestructive: true },
-    facts({ Stream: mono(name), "Messages that are lost": count(messages) }),
-    async () => {
-      await request("DELETE", streamPath(name), { tenant });
+    [
+      facts({ Stream: mono(name), "Messages that are lost": count(messages) }),
+      checkbox("Also if a sink has not read all of them", "purge"),
+    ],
+    async ({ purge }) => {
+      await request("DELETE", streamPath(name), { tenant, purge: purge ? "true" : undefined });
       confirmChange("The stream has been deleted.");
       go("streams");
     });

@@ -24,11 +24,11 @@ operations:
   DELETE /api/v1/groups/{group}:
     operationId: deleteGroup
     tags: [backends]
-    summary: Make a group ordinary again. Without members, it loses its messages.
+    summary: Make a group ordinary again, so that it ends with its last member.
     parameters:
       group: groupName
       purge:
-        description: Also if that discards dead letters. The default is false.
+        description: Also if it has queued messages (wouldDiscard) or dead letters (notEmpty). The default is false.
         type: boolean
     headers: [ifMatch]
     responses:

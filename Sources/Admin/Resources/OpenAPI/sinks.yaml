@@ -492,7 +492,7 @@ schemas:
       remaining:
         description: Pass this as count to go on.
       kept:
-        description: Received messages that still cannot be published.
+        description: Received messages that still cannot be published, and those that a sink's where now excludes.
   SinkSample:
     properties:
       qos:

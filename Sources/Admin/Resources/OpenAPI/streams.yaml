@@ -38,6 +38,9 @@ operations:
     summary: Delete a stream with its messages, and disconnect its readers.
     parameters:
       name: streamName
+      purge:
+        description: Also if a sink has not read all its messages. Otherwise that gets 409 (wouldDiscard).
+        type: boolean
     headers: [ifMatch]
     responses:
       204: Deleted.

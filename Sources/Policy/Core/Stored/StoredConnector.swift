@@ -6,8 +6,9 @@ import Base
 /// ```
 ///   name:   sink/NAME or source/NAME
 ///   value:  number u64 | partitions u8 | flags u8 (1 paused, 2 deleted, 4 awaits retained,
-///           8 overrides origin, 16 has handover, 32 paused by a restore) | ID offset u64 |
-///           tenant | 0 | [ handover | ] definition
+///           8 overrides origin, 16 has handover, 32 paused by a restore, 64 has earlier
+///           selections) | ID offset u64 | tenant | 0 | [ handover | ] [ earlier selections | ]
+///           definition
 /// ```
 package struct StoredConnector: StoredRecord {
     /// Whether messages leave the cluster or enter it.
@@ -43,6 +44,7 @@ package struct StoredConnector: StoredRecord {
     package var overridesOrigin = false
     /// Set from when `from` is added or removed until the old source is finished.
     package var handover: SinkHandover?
+    package var earlier = EarlierSelections()
 
     package init(
         _ role: Role, name: String, tenant: TenantName, number: UInt64, partitions: Int,
@@ -80,7 +82,9 @@ package struct StoredConnector: StoredRecord {
         if overridesOrigin { flags |= 8 }
         if handover != nil { flags |= 16 }
         if isPausedByRestore { flags |= 32 }
-        let rest = (handover?.encoded ?? []) + definition
+        let selections = earlier.entries.isEmpty ? [] : earlier.encoded
+        if !selections.isEmpty { flags |= 64 }
+        let rest = (handover?.encoded ?? []) + selections + definition
         let head = number.bigEndianBytes + [UInt8(clamping: partitions), flags]
         return Array([head, idOffset.bigEndianBytes, tenant.bytes, [0], rest].joined())
     }
@@ -100,6 +104,13 @@ package struct StoredConnector: StoredRecord {
                 found.has(partitions, found.queueStarts, found.queueEnds)
             else { return nil }
             handover = found
+            definition = Array(definition.dropFirst(found.encoded.count))
+        }
+        if value[9] & 64 != 0 {
+            guard let found = definition.withRawSpan({ try? EarlierSelections($0) }),
+                found.isValid(partitions: partitions)
+            else { return nil }
+            earlier = found
             definition = Array(definition.dropFirst(found.encoded.count))
         }
         guard problem == nil else { return nil }

@@ -21,6 +21,7 @@ extension ConnectorDefinition {
     package func record(replacing old: StoredConnector?, number: UInt64) -> StoredConnector {
         var record = record(number: old?.number ?? number)
         record.idOffset = old?.idOffset ?? 0
+        record.earlier = old?.earlier ?? EarlierSelections()
         record.isPaused = old?.isPaused ?? false
         record.isPausedByRestore = old?.isPausedByRestore ?? false
         let before = old.flatMap { try? ConnectorDefinition($0).sink }

@@ -8,7 +8,7 @@ import Policy
 /// `DefinitionSupervisor` completes the change.
 package enum GroupAdministration {
     /// Returns when the definition holds on every node. With `isDeleted`, it is withdrawn, which
-    /// needs `purges` while it has dead letters.
+    /// needs `purges` while it has a backlog or dead letters.
     package static func put(
         _ new: StoredGroup, if condition: StoredChange.Condition, purges: Bool = false,
         acceptsLoss: Bool = false, on gateway: AdminGateway
@@ -25,7 +25,10 @@ package enum GroupAdministration {
         _ new: StoredGroup, if condition: StoredChange.Condition, purges: Bool,
         acceptsLoss: Bool = false, _ channel: NodeChannel
     ) throws(QueueError) -> (revision: UInt64, isNew: Bool) {
-        if new.isDeleted, !purges { try requireNoLetters(of: new, channel) }
+        if new.isDeleted, !purges {
+            try requireNoBacklog(of: new, channel)
+            try requireNoLetters(of: new, channel)
+        }
         let deadline = channel.now + ManagementLimits.operationTime
         let (old, stored, revision) = try channel.update(
             new.key, new.subject, if: condition, until: deadline,
@@ -49,6 +52,19 @@ package enum GroupAdministration {
         guard held.members == 0, held.messages > 0 else { return nil }
         return
             "it has no member, so it drops its \(held.messages) messages without keepWithoutMembers"
+    }
+
+    /// An ordinary group drops its messages when it has no member, now or at any later time.
+    private static func requireNoBacklog(of group: StoredGroup, _ channel: NodeChannel)
+        throws(QueueError)
+    {
+        let mark = try QueueMark([group.queue], channel)
+        let members = GroupStatus.read([group.queue], channel)[0]?.onlineMembers ?? 0
+        let count = try channel.drain([mark], isMoving: members > 0)[0]
+        guard count > 0 else { return }
+        throw .wouldDiscard(
+            deleting: group.subject,
+            "without its declaration, it drops its \(count) messages once it has no member")
     }
 
     private static func requireNoLetters(of group: StoredGroup, _ channel: NodeChannel)

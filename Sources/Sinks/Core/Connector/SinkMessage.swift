@@ -38,6 +38,9 @@ package struct SinkMessage: Sendable {
     package var key: [UInt8]?
     package var qos = QoS.atLeastOnce
     package var retain = false
+    /// 0 if it follows the sink's definition. Otherwise it was queued under an entry of
+    /// `EarlierSelections`, and this is the position of that entry, counted from 1.
+    package var selection: UInt8 = 0
     /// The seconds until the message expires.
     package var expiry: UInt32?
 

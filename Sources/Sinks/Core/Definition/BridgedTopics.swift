@@ -100,10 +100,29 @@ package struct BridgedTopics: Sendable {
     }
 
     /// A message that was queued under an earlier definition may match none, and then takes the
-    /// first.
+    /// first. See `Mapping.canTranslate`.
     package func mapping(for topic: [UInt8]) -> Mapping {
         if mappings.count == 1 { return mappings[0] }
         return mappings.first { TopicText.matches($0.filter, topic) } ?? mappings[0]
+    }
+
+    /// Whether each topic of `old` still meets a mapping with the same filter, removed prefix and
+    /// QoS. The added prefix may differ, because it belongs to the destination.
+    func continues(_ old: BridgedTopics) -> Bool {
+        func isSame(_ one: Mapping, _ two: Mapping) -> Bool {
+            one.filter == two.filter && one.removed == two.removed && one.qos == two.qos
+        }
+        if mappings.elementsEqual(old.mappings, by: isSame) { return true }
+        return translatesAlike(self)
+            && old.mappings.allSatisfy { earlier in mappings.contains { isSame($0, earlier) } }
+    }
+
+    /// Whether all mappings of both differ only in their filters.
+    func translatesAlike(_ other: BridgedTopics) -> Bool {
+        let first = mappings[0]
+        return (mappings + other.mappings).allSatisfy {
+            $0.removed == first.removed && $0.added == first.added && $0.qos == first.qos
+        }
     }
 
     /// Whether a message that took this direction can match the `other`.
@@ -120,6 +139,11 @@ package struct BridgedTopics: Sendable {
 }
 
 extension BridgedTopics.Mapping {
+    /// Whether the topic has the prefix that the mapping removes.
+    func canTranslate(_ topic: [UInt8]) -> Bool {
+        topic.starts(with: removed) || topic.elementsEqual(removed.dropLast())
+    }
+
     /// The topic on the other side. It may be empty or too long.
     package func translate(_ topic: [UInt8]) -> [UInt8] {
         if removed.isEmpty { return added.isEmpty ? topic : added + topic }

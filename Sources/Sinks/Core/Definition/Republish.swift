@@ -20,6 +20,12 @@ package struct Republish: Sendable {
     var keepsTopic: Bool { topic == nil }
     package var keepsPayload: Bool { payload == nil }
 
+    func withTopic(of other: Republish) -> Republish {
+        var result = self
+        result.topic = other.topic
+        return result
+    }
+
     /// The result has a topic that a client may publish to.
     package func apply(to message: SinkMessage) throws(TemplateError) -> SinkMessage {
         let result = try reshape(message)

@@ -79,6 +79,8 @@ package struct SinkDefinition: Sendable {
     package let condition: Condition?
     /// The field `where` as it was written.
     package let conditionText: String?
+    /// One for each entry of `EarlierSelections`.
+    private var earlierConditions: [Condition?] = []
     package private(set) var destination: SinkDestination
     /// The definition as it was written, without white space.
     package let json: [UInt8]
@@ -163,12 +165,30 @@ package struct SinkDefinition: Sendable {
         if source?.isFiltered == false { topics = ["#"] }
     }
 
+    /// Lets the messages that were queued under earlier definitions follow those. A definition that
+    /// cannot be read selects all its messages.
+    package mutating func keep(_ selections: EarlierSelections) {
+        let earlier = selections.entries.map {
+            try? SinkDefinition(name: name, json: $0.definition)
+        }
+        earlierConditions = earlier.map { $0?.condition }
+        guard var bridge else { return }
+        bridge.keepRoutes(of: earlier.map { $0?.bridge })
+        destination = .mqtt(bridge)
+    }
+
+    /// The condition for each `SinkMessage.selection`. Empty without `where`: the sink then sends
+    /// its whole backlog.
+    package var conditions: [Condition?] { condition == nil ? [] : [condition] + earlierConditions }
+
+    var bridge: MQTTDestination? { if case .mqtt(let bridge) = destination { bridge } else { nil } }
+
     /// Whether a message was published with QoS 0, or all its mappings have QoS 0.
     package func hasQoS0(_ message: SinkMessage) -> Bool {
         if message.qos == .atMostOnce { return true }
         guard case .mqtt(let bridge) = destination else { return false }
         func isMapped(withQoS0: Bool) -> Bool {
-            bridge.outbound.mappings.contains {
+            bridge.mappings(for: message).contains {
                 ($0.qos == .atMostOnce) == withQoS0 && TopicText.matches($0.filter, message.topic)
             }
         }

@@ -55,6 +55,8 @@ enum Setting: Int, CaseIterable {
     case refusesByClosing
     /// For scenarios without faults of nodes, which may repeat a batch.
     case forbidsSinkRepeats
+    /// For `sinks`: each edit gives the sink a `where` that excludes all earlier messages.
+    case changesCondition
     /// For `groups`.
     case ackTimeoutSeconds, maxDeliveries, groupEndsWithMembers, memberWindow, batchMilliseconds
     case balancedGroup, membersUnsubscribe

@@ -22,6 +22,10 @@ final class SinkWorkload: Workload {
     private var record: StoredConnector?
     private var readsStream: Bool
     private var batchMessages = 100
+    /// With `changesCondition`, the topics end with this number, and `where` selects only those.
+    private var generation = 0
+    /// Set while `where` changes, because a message of that time may meet either condition.
+    private var isPublisherHeld = false
     private var delivered: Set<String> = []
     private var order = ArrivalOrder()
     /// When the sink last had no reason to be late.
@@ -42,6 +46,10 @@ final class SinkWorkload: Workload {
 
     private var fullFilter: String { world.fullName(Self.filter, in: tenant) }
 
+    private var topicSuffix: String {
+        world.scenario.has(.changesCondition) ? "-\(generation)." : ""
+    }
+
     func prepare() {
         var stream = StoredStream("history", in: tenant, number: 1, topics: [fullFilter])
         stream.partitions = 1 + world.random.below(4)
@@ -56,6 +64,7 @@ final class SinkWorkload: Workload {
             #""partitions": \#(world.scenario[.partitions])"#,
             #""batch": {"messages": \#(batchMessages)}"#,
         ]
+        if !topicSuffix.isEmpty { fields.append(#""where": "topic contains '\#(topicSuffix)'""#) }
         if readsStream {
             fields.append(#""from": {"stream": "history", "start": "latest"}"#)
         } else if world.scenario.has(.outageMaxAgeSeconds) {
@@ -68,11 +77,12 @@ final class SinkWorkload: Workload {
 
     func act(_ random: inout SeededRandom, _ journal: inout Journal) {
         sender.act(&random, &journal)
-        if sender.canPublish,
+        if sender.canPublish, !isPublisherHeld,
             world.publishes(&random) || world.isLoaded && world.now < burstEnd
         {
             let payload = sender.actor.publish(
-                "data/\(random.below(Self.topicCount))", .atLeastOnce, world.now, &journal)
+                "data/\(random.below(Self.topicCount))\(topicSuffix)", .atLeastOnce, world.now,
+                &journal)
             if random.chance(percent: world.scenario[.poisonPercent]) {
                 destination.poison.insert(payload)
             }
@@ -110,6 +120,7 @@ final class SinkWorkload: Workload {
             setPaused(true)
             world.wait(action.length)
             setPaused(false)
+        case .editSink where world.scenario.has(.changesCondition): changeCondition()
         case .editSink:
             batchMessages = 1 + action.amount % 5
             define()
@@ -124,6 +135,15 @@ final class SinkWorkload: Workload {
             }
         default: break
         }
+    }
+
+    private func changeCondition() {
+        guard !exchange(&isPublisherHeld, with: true) else { return }
+        world.retry("the publisher's acknowledgements") { sender.client.sending.isEmpty }
+        generation += 1
+        define()
+        isPublisherHeld = false
+        burstEnd = world.now + Self.burstTime
     }
 
     private func setPaused(_ isPaused: Bool) {

@@ -12,19 +12,16 @@ package struct ConnectorLoss: Sendable {
     /// The changes that may be harmless.
     package private(set) var warnings: [String] = []
 
-    /// Blocks. A stored definition that cannot be read can always be replaced.
+    /// Blocks, and may wait for the sink. A stored definition that cannot be read can always be
+    /// replaced.
     package init(from stored: StoredConnector, to new: ConnectorDefinition, _ channel: NodeChannel)
         throws(QueueError)
     {
         guard let old = try? ConnectorDefinition(stored) else { return }
         let change = Change(stored: stored, old: old, new: new, channel: channel)
-        cause = try change.streamLoss()
-        if cause == nil { cause = try change.queueLoss() }
+        cause = try change.queueLoss()
         if cause == nil { cause = try change.letterLoss() }
-        if let field = change.narrowedFilter, (try? change.backlog()) != 0 {
-            warnings.append(
-                "the new '\(field)' also applies to its backlog, and drops what does not match")
-        }
+        if cause == nil { cause = try change.selectionLoss() }
         guard let age = change.shortenedOutage else { return }
         let now = channel.wallTime
         let late = try change.status().partitions.filter {
@@ -45,11 +42,12 @@ private struct Change {
     let old, new: ConnectorDefinition
     let channel: NodeChannel
 
-    func streamLoss() throws(QueueError) -> String? {
-        guard let from = old.sink?.source?.stream, let to = new.sink?.source?.stream, from != to
-        else { return nil }
-        let count = try backlog()
-        return count > 0 ? "the change of 'from' drops its backlog of \(count) messages" : nil
+    func selectionLoss() throws(QueueError) -> String? {
+        do {
+            return try SelectionKeeper(from: stored, to: new, channel)?.loss()
+        } catch {
+            throw .lossUnknown(stored.subject)
+        }
     }
 
     /// What a sink has read from a stream is never displaced.
@@ -70,15 +68,6 @@ private struct Change {
             + "\(letters.messages) dead letters"
     }
 
-    /// The field whose change can make the sink pass over messages that it would have sent.
-    var narrowedFilter: String? {
-        guard let was = old.sink, let sink = new.sink else { return nil }
-        if was.source != nil, sink.source?.isFiltered == true, !new.takesAllTopics(of: old) {
-            return "topics"
-        }
-        return sink.conditionText != nil && sink.conditionText != was.conditionText ? "where" : nil
-    }
-
     /// The new `outageMaxAge`, if it applies to more messages than the old one.
     var shortenedOutage: Duration? {
         guard let was = old.sink, let sink = new.sink, let age = sink.outageMaxAge else {
@@ -86,10 +75,6 @@ private struct Change {
         }
         let isShorter = was.outageMaxAge.map { age < $0 } ?? true
         return isShorter || was.outageQoS0Only && !sink.outageQoS0Only ? age : nil
-    }
-
-    func backlog() throws(QueueError) -> Int {
-        try status().partitions.reduce(0) { $0 + $1.queue.messages }
     }
 
     func status() throws(QueueError) -> ConnectorStatus {
