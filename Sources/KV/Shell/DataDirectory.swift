@@ -12,7 +12,8 @@ import Base
 ///   admin.key  the API key of a node with logins: see `GeneratedKey`
 ///   outdated, forked   see `ConflictMarker`
 ///   synced     see `MarkFile`       memory      see `NodeMemory`
-///   ballast    see `Ballast`
+///   ballast    see `Ballast`        quota       see `DiskQuota`
+///   restarts   see `StoreWatch`
 ///   log/       the entry log        state/      applied state
 /// ```
 /// This object lives as long as the node. Only the directory's owner may access it, since it holds
@@ -38,7 +39,8 @@ package final class DataDirectory: Sendable {
     package let path: String
     package var logPath: String { path + "/log" }
     package var statePath: String { path + "/state" }
-    package var ballast: Ballast { Ballast(in: path) }
+    package var ballast: Ballast { Ballast(in: path, quota: quota) }
+    let quota: DiskQuota
     package var identity: Identity { shared.withLock { $0 } }
     private let shared: Guarded<Identity>
     /// The cluster version in the format file.
@@ -62,7 +64,11 @@ package final class DataDirectory: Sendable {
         try ConflictMarker.check(path)
         // Do this before writing anything, because the leftover files may occupy all free space.
         try RocksStateStore.clearIncoming(path + "/state")
-        Ballast(in: path).makeRoom(for: FullDiskLimits.freeBytesMin)
+        let quota = DiskQuota(in: path)
+        self.quota = quota
+        // A crash must not leave a file in a directory that has no format yet.
+        if !isNew { quota.measureAtStart() }
+        Ballast(in: path, quota: quota).makeRoom(for: FullDiskLimits.freeBytesMin)
         do throws(FileError) {
             try lock.truncate(to: 0)
             try lock.write(Array("\(process)\n".utf8), at: 0)
@@ -237,10 +243,17 @@ package final class DataDirectory: Sendable {
         }
     }
 
-    /// The disk's free space. Below a watermark, publishes to persistent sessions are rejected.
+    /// Prepares another attempt to open the log and the state store, which have found no room.
+    package func makeRoom(after error: StoreError) {
+        ballast.delete()
+        if error.isQuota || quota.isHidden { quota.measure() }
+    }
+
+    /// The free space of the disk and its quota. Below a watermark, publishes to persistent
+    /// sessions are rejected.
     package func space() throws(StoreError) -> Directory.Space {
         do throws(FileError) {
-            return try Directory.space(at: path)
+            return try quota.space(at: path)
         } catch {
             throw StoreError(error)
         }

@@ -66,9 +66,10 @@ extension NodeOptions {
         boot: @escaping @Sendable () -> Instant
     ) throws(StoreError) {
         guard configuration.storage == .disk else { return directoryIsReady() }
-        let directory = try DataDirectory(
-            configuration.dataDirectory,
-            newNode: initialMemberID(configuration) ?? Self.newID(seed), process: process)
+        let newNode = initialMemberID(configuration) ?? Self.newID(seed)
+        let directory = try awaitingRoom(in: nil, notice) { () throws(StoreError) in
+            try DataDirectory(configuration.dataDirectory, newNode: newNode, process: process)
+        }
         directoryIsReady()
         let begins = try enterCluster(directory, configuration.cluster, notice: notice)
         let workers = loops.workers
@@ -79,17 +80,21 @@ extension NodeOptions {
         storage.rocks.cacheBytes = min(storage.rocks.cacheBytes, limits.current.cacheBytesMax)
         storage.syncInterval = configuration.syncInterval
         storage.restart = restartProcess
+        storage.logError = { [log] in log(.error, $0) }
         storage.retire = { [log, isRemoved] reason in
             log(.error, reason)
             isRemoved()
         }
-        let opened = try NodeStore(storage, loops: workers + 1) { node in
+        func firstRanges(_ node: NodeID) -> [RangeDescriptor] {
             // A joining node gets its ranges from the other nodes.
             guard begins else { return [] }
             return Self.initialRanges(
                 perStore: rangeCounts, node: node, workers: workers,
                 initialMembers: initialMembers,
                 votersMax: votersMax)
+        }
+        let opened = try awaitingRoom(in: directory, notice) { () throws(StoreError) in
+            try NodeStore(storage, loops: workers + 1, initial: firstRanges)
         }
         if let damage = opened.discardedDamage {
             notice("the state store was damaged and is being rebuilt from other nodes: \(damage)")
@@ -127,6 +132,26 @@ extension NodeOptions {
         guard isFront else { return }
         consensus.relaxedStores.insert(.system)
         load.relyOnPeerStorage()
+    }
+
+    /// Repeats `open` while the disk or its quota has no room, because a supervisor would restart
+    /// the process in a loop. An embedded node throws instead, so that its program can decide.
+    private func awaitingRoom<Opened>(
+        in directory: DataDirectory?, _ notice: (String) -> Void,
+        _ open: () throws(StoreError) -> Opened
+    ) throws(StoreError) -> Opened {
+        var isFirstAttempt = true
+        while true {
+            do throws(StoreError) {
+                return try open()
+            } catch {
+                guard error.kind == .full, restartProcess != nil else { throw error }
+                if isFirstAttempt { notice("waiting for free space on the disk: \(error)") }
+                isFirstAttempt = false
+                BlockingPool.pause(FullDiskLimits.startRetryDelay)
+                directory?.makeRoom(after: error)
+            }
+        }
     }
 }
 

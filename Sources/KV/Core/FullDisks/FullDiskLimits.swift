@@ -19,7 +19,11 @@ package enum FullDiskLimits {
     static let offerBytesPerTimeout: UInt64 = 8 << 20
     /// A start, or a new segment of the log, takes the `Ballast` if less than this is free.
     static let freeBytesMin: UInt64 = 8 << 20
-    /// How often a checkpoint that has found no room looks again.
+    /// Ordinary compactions, two at a time, fit into this much free space.
+    static let ampleBytes: UInt64 = 2 << 30
+    /// How often a start that has found no room tries again.
+    package static let startRetryDelay = Duration.seconds(3)
+    /// How often a checkpoint that has failed, or has found no room, tries again.
     static let checkpointRetryDelay = Duration.milliseconds(300)
 
     /// With less free space than this, a node that needs a new log segment takes no command.

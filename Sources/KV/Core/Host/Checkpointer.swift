@@ -176,6 +176,8 @@ struct Checkpointer: ~Copyable {
         storePort?.isDiskExhausted == true || isBehindDisk && storePort?.isDiskFull == true
     }
 
+    var isStoreFailing: Bool { storePort?.isFailing == true }
+
     /// Makes a checkpoint due. Returns how many checkpoints must complete until it is on disk.
     mutating func requestCheckpoint() -> UInt64 {
         isCheckpointWanted = true

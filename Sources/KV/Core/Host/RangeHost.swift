@@ -127,6 +127,7 @@ package final class RangeHost {
 
     /// Whether the ranges refuse commands, because the log would otherwise fill the disk.
     package var isDiskExhausted: Bool { checkpointer.isDiskExhausted }
+    package var isStoreFailing: Bool { checkpointer.isStoreFailing }
 
     /// Whether entries are ordered by consensus, on one node or several.
     package var isReplicated: Bool { consensus != nil }

@@ -30,11 +30,14 @@ package protocol StateStorePort: AnyObject {
     var isDiskFull: Bool { get }
     /// Whether the log has so little room that the ranges must refuse all commands.
     var isDiskExhausted: Bool { get }
+    /// Whether the store's writes fail.
+    var isFailing: Bool { get }
 }
 
 /// The behaviour of a disk whose free space is not measured.
 extension StateStorePort {
     package var isDiskExhausted: Bool { false }
+    package var isFailing: Bool { false }
     package func claimRoom(forCheckpoint bytes: Int) -> Bool { true }
 }
 

@@ -41,5 +41,8 @@ package struct StoreError: Error, Equatable, CustomStringConvertible {
         self.init(kind, error.path, error.problem)
     }
 
+    /// Whether a quota is used up. RocksDB passes on only the system's text for EDQUOT.
+    package var isQuota: Bool { kind == .full && problem.contains("quota exceeded") }
+
     package var description: String { "\(path): \(problem)" }
 }

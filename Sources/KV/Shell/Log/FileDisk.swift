@@ -64,6 +64,18 @@ package final class FileDisk: LogDisk {
     package func create(
         _ segment: UInt64, beginningWith bytes: [UInt8], reserve: Int
     ) throws(StoreError) {
+        do throws(StoreError) {
+            try createFile(segment, bytes, reserve)
+        } catch {
+            guard error.kind == .full else { throw error }
+            // The disk had less room than it reported. Nothing depends on the new file yet.
+            deleter.deleteNow(path(of: segment))
+            try createFile(segment, bytes, reserve)
+        }
+    }
+
+    private func createFile(_ segment: UInt64, _ bytes: [UInt8], _ reserve: Int) throws(StoreError)
+    {
         try attempt { () throws(FileError) in
             let size = affordableSize(reserve)
             let file = try OpenFile(path(of: segment), for: .creating)
@@ -140,14 +152,18 @@ package final class FileDisk: LogDisk {
     }
 
     private var freeBytes: Int {
-        Int(clamping: (try? Directory.space(at: folder))?.available ?? .max)
+        let space = try? gauge?.quota.space(at: folder) ?? Directory.space(at: folder)
+        return Int(clamping: space?.available ?? .max)
     }
 
     private func attempt<R>(_ body: () throws(FileError) -> R) throws(StoreError) -> R {
         do throws(FileError) {
             return try body()
         } catch {
-            throw StoreError(error)
+            let failure = StoreError(error)
+            // The next attempt, or the next start, must know how much room there is.
+            if failure.isQuota { gauge?.quota.measure() }
+            throw failure
         }
     }
 }

@@ -52,7 +52,8 @@ package final class SegmentDeleter: Sendable {
             return false
         }
         return Self.mayPause(
-            waitingFiles: thread.waitingCount, freeBytes: space.available,
+            waitingFiles: thread.waitingCount,
+            freeBytes: min(space.available, gauge?.freeBytes ?? .max),
             reserveBytes: gauge?.reserveBytes ?? 0)
     }
 

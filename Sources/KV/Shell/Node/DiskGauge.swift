@@ -14,6 +14,7 @@ package final class DiskGauge: Sendable {
         case loggedBytes
         /// 1 if the log's newest segment has left less than `FullDiskLimits.lastBytes`.
         case isOnLastSegment
+        case isStoreFailing
     }
 
     private let directory: DataDirectory
@@ -27,8 +28,13 @@ package final class DiskGauge: Sendable {
     }
 
     var ballast: Ballast { directory.ballast }
+    var quota: DiskQuota { directory.quota }
     var isFull: Bool { self[.isFull] != 0 }
-    var freeBytes: UInt64 { self[.freeBytes] }
+    /// Whether the state store cannot write: see `StoreWatch`.
+    var isStoreFailing: Bool { self[.isStoreFailing] != 0 }
+    /// A failing store has no use for free space. The node stores nothing new, and gives up its
+    /// leaders, as on a full disk.
+    var freeBytes: UInt64 { isStoreFailing ? 0 : self[.freeBytes] }
     var reserveBytes: UInt64 { self[.reserveBytes] }
 
     /// Nil if the disk cannot be measured.
@@ -47,6 +53,8 @@ package final class DiskGauge: Sendable {
         self[.reserveBytes] = UInt64(reserveBytes)
         self[.isFull] = isFull ? 1 : 0
     }
+
+    func record(isStoreFailing: Bool) { self[.isStoreFailing] = isStoreFailing ? 1 : 0 }
 
     /// Records the free space that a new segment of the log has left.
     func recordSegment(freeBytes: UInt64) {

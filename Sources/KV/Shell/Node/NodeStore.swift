@@ -19,8 +19,11 @@ package struct NodeStoreOptions: Sendable {
     package var syncInterval = Duration.zero
     /// A monotonic clock.
     package var now: @Sendable () -> Instant
-    /// Restarts the process after the state store was found damaged: see `StateRepair`.
+    /// Restarts the process after the state store was found damaged, or has stopped: see
+    /// `StateRepair` and `StoreWatch`.
     package var restart: (@Sendable (_ reason: String) -> Void)?
+    /// Reports a failure that does not end the process.
+    package var logError: @Sendable (String) -> Void = { _ in }
 
     /// Stops the node after a `CopyConflict`. The reason begins with the name of the event.
     package var retire: @Sendable (_ reason: String) -> Void = { exitProcess(because: $0) }
@@ -40,8 +43,8 @@ package struct NodeStoreOptions: Sendable {
 ///   workers -- reads ---------> readers
 /// ```
 /// Opened before the loops start and stopped after they have exited. Results reach the loops
-/// through `CompletionQueue`. A failed write exits the process, because nothing more may be
-/// acknowledged.
+/// through `CompletionQueue`. A failed write of the log exits the process, because nothing more may
+/// be acknowledged. A failed checkpoint is repeated, under the `StoreWatch`.
 package final class NodeStore: RangeSource, Sendable {
     package var directory: DataDirectory { options.directory }
     /// The ranges in the state store when it was opened.
@@ -63,6 +66,7 @@ package final class NodeStore: RangeSource, Sendable {
     /// Carries large entries between the workers and the cluster loop.
     package let buffers = BufferExchange()
     let repair: StateRepair
+    private let watch: StoreWatch
     /// The damage for which the state store was replaced at this start, if any.
     package let discardedDamage: String?
     /// Whether the files of a damaged state store were on disk at the start.
@@ -99,21 +103,19 @@ package final class NodeStore: RangeSource, Sendable {
         workerCount = loops - 1
         let directory = options.directory
         repair = StateRepair(directory, restart: options.restart)
-        (state, discardedDamage) = try repair.open(options.rocks)
+        var rocks = options.rocks
+        rocks.compactsAutomatically = !directory.quota.exists
+        (state, discardedDamage) = try repair.open(rocks)
         keepsDamagedFiles = repair.keepsDamagedFiles
         let isMarked = try AppliedState.isMarked(state)
         var found = try AppliedState.all(in: state)
-        disk = DiskGauge(directory)
+        let gauge = DiskGauge(directory)
+        disk = gauge
+        // The caller may try again, so a failure must leave no thread behind.
+        var isOpen = false
+        defer { if !isOpen { gauge.stop() } }
         lastRequest = Guarded((options.now(), 0))
-        let opened = try Self.openLog(options, found, disk, isMarked: isMarked)
-        reader = StateReader(
-            state, threadCount: options.readerThreads, queueLimit: options.readsWaitingMax)
-        exports = ExportThread(state, now: options.now)
-        checkpoints = StateReader(
-            state, threadCount: 1, queueLimit: (5 + VerificationLimits.checksumsMax) * loops + 1)
-        snapshots = SnapshotThread(state, repair)
-        checksums = ChecksumThread(workers: workerCount)
-        compactions = CompactionThread(state, directory, options.rocks)
+        let opened = try Self.openLog(options, found, gauge, isMarked: isMarked)
         snapshotResponses = CompletionQueue(loops: loops)
         responses = CompletionQueue(loops: loops)
         let written = CompletionQueue<LogBatch>(loops: loops)
@@ -133,7 +135,17 @@ package final class NodeStore: RangeSource, Sendable {
             }
         }
         if !isMarked { try AppliedState.begin(state, with: found) }
+        isOpen = true
         states = found
+        reader = StateReader(
+            state, threadCount: options.readerThreads, queueLimit: options.readsWaitingMax)
+        exports = ExportThread(state, now: options.now)
+        checkpoints = StateReader(
+            state, threadCount: 1, queueLimit: (5 + VerificationLimits.checksumsMax) * loops + 1)
+        snapshots = SnapshotThread(state, repair)
+        checksums = ChecksumThread(workers: workerCount)
+        compactions = CompactionThread(state, directory, rocks)
+        watch = StoreWatch(state, gauge, repair, options)
         memory = NodeMemory(directory, found, recovered)
         let cluster = WorkerIndex(UInt16(loops - 1))
         log = LogWriter(
@@ -255,26 +267,38 @@ package final class NodeStore: RangeSource, Sendable {
 
     func write(_ checkpoint: Checkpoint, for worker: WorkerIndex) {
         let isTaken = checkpoints.run { [self] _ in
-            while !write(checkpoint) {
+            var hasFailed = false
+            while !write(checkpoint, hasFailed: &hasFailed) {
                 if isStopping.withLock({ $0 }) { return }
                 BlockingPool.pause(FullDiskLimits.checkpointRetryDelay)
             }
+            watch.recordCheckpoint(error: nil)
             disk.endClaim(checkpoint.byteCount)
             responses.put(.checkpointWritten, worker: worker, token: 0)
         }
         invariant(isTaken, "the checkpoint queue is full")
     }
 
-    /// Returns false if the disk has no room for the checkpoint and a small segment of the log.
-    private func write(_ checkpoint: Checkpoint) -> Bool {
+    /// Returns false if the disk has no room for the checkpoint and a small segment of the log,
+    /// or if the store cannot write it. A failed write changes nothing, so one does no harm.
+    private func write(_ checkpoint: Checkpoint, hasFailed: inout Bool) -> Bool {
         let needed = UInt64(checkpoint.byteCount + LogLimits.segmentBytesMin)
-        guard directory.ballast.makeRoom(for: needed) else { return false }
+        guard state.stoppingError == nil, directory.ballast.makeRoom(for: needed) else {
+            return false
+        }
         do throws(StoreError) {
             try state.ingest(checkpoint.write)
             return true
         } catch {
-            guard error.kind == .full else { repair.fail("a checkpoint cannot be written", error) }
-            directory.ballast.delete()
+            let doing = "a checkpoint cannot be written"
+            if error.kind == .corruption { repair.fail(doing, error) }
+            if error.kind == .full { directory.ballast.delete() }
+            if hasFailed {
+                watch.recordCheckpoint(error: error)
+            } else {
+                options.logError("\(doing): \(error)")
+            }
+            hasFailed = true
             return false
         }
     }
@@ -354,6 +378,7 @@ package final class NodeStore: RangeSource, Sendable {
     package func review(keepsBallast: Bool) {
         disk.measure(growsBallast: keepsBallast, waking: firstWorker.withLock { $0 })
         compactions.review(freeBytes: disk.freeBytes)
+        watch.review(logBytes: log.metrics.bytes)
         exports.closeIdle()
         limitLog()
     }
@@ -424,6 +449,7 @@ package final class NodeStore: RangeSource, Sendable {
     /// Flushes the queued writes and releases the directory. Call it after the loops have exited.
     package func stop() {
         isStopping.withLock { $0 = true }
+        watch.stop()
         disk.stop()
         log.stop()
         memory.stop()

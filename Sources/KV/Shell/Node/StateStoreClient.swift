@@ -48,6 +48,8 @@ package final class StateStoreClient: StateStorePort {
 
     package var isDiskExhausted: Bool { store.disk.isExhausted }
 
+    package var isFailing: Bool { store.disk.isStoreFailing }
+
     package func claimRoom(forCheckpoint bytes: Int) -> Bool { store.disk.claim(bytes) }
 
     package func write(_ checkpoint: Checkpoint) { store.write(checkpoint, for: worker) }

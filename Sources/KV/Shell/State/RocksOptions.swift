@@ -21,6 +21,8 @@ package struct RocksOptions: Equatable, Sendable {
     package var fileBytes = 32 << 20
     /// The most input of one compaction below level 0. This is RocksDB's default of 25 files.
     var compactionBytes = 800 << 20
+    /// Whether RocksDB begins compactions by itself: see `CompactionThread`.
+    var compactsAutomatically = true
     package var compression = Compression.lz4
 
     /// The block compression algorithm.

@@ -12,6 +12,8 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
     private let settings: RocksSettings
     private let reading: OpaquePointer
     private let path: String
+    /// Learns of the errors of writes.
+    private let quota: DiskQuota?
     /// Numbers the files of checkpoints.
     private let counter = AtomicCells(count: 1)
     /// Counts the calls of `ageCache` since the last read.
@@ -20,8 +22,11 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
     package static let cacheIdleSecondsMax: UInt64 = 30
 
     /// Opens or creates the database in its own directory.
-    package init(_ path: String, _ options: RocksOptions = RocksOptions()) throws(StoreError) {
+    package init(
+        _ path: String, _ options: RocksOptions = RocksOptions(), quota: DiskQuota? = nil
+    ) throws(StoreError) {
         self.path = path
+        self.quota = quota
         try Self.makeFolders(path)
         try Self.clearIncoming(path)
         settings = RocksSettings(options)
@@ -32,6 +37,7 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
     /// Opens an existing database without changing any of its files.
     package init(readOnly path: String) throws(StoreError) {
         self.path = path
+        quota = nil
         settings = RocksSettings(RocksOptions())
         database = try settings.open(path, isReadOnly: true)
         reading = rocksdb_readoptions_create()
@@ -78,6 +84,25 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
             runningCompactions: property("num-running-compactions"),
             blockCacheBytes: property("block-cache-usage"),
             backgroundErrors: property("background-errors"))
+    }
+
+    /// The error after which RocksDB refuses all writes, if there is one. Only a write reveals it,
+    /// so this makes an empty one, which touches no file.
+    package var stoppingError: StoreError? {
+        let (writing, batch) = (rocksdb_writeoptions_create(), rocksdb_writebatch_create())
+        defer {
+            rocksdb_writebatch_destroy(batch)
+            rocksdb_writeoptions_destroy(writing)
+        }
+        rocksdb_writeoptions_disable_WAL(writing, 1)
+        // A write that waits for compactions would hold up the checkpoints.
+        rocksdb_writeoptions_set_no_slowdown(writing, 1)
+        do throws(StoreError) {
+            try RocksProblem.check(path) { rocksdb_write(database, writing, batch, $0) }
+            return nil
+        } catch {
+            return error.problem.hasPrefix("Result incomplete") ? nil : error
+        }
     }
 
     /// Empties the cache if nothing reads. RocksDB caches the whole index and filter of each file
@@ -330,13 +355,17 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
             ("max_bytes_for_level_base", limits.levelBytes),
             ("level0_file_num_compaction_trigger", limits.unmergedFiles),
         ]
-        for (name, value) in values {
-            try RocksProblem.check(path) { problem in
-                name.withCString { name in
-                    String(value).withCString {
-                        rocksdb_set_options(database, 1, [name], [$0], problem)
-                    }
-                }
+        for (name, value) in values { try setOption(name, String(value)) }
+    }
+
+    func setAutomaticCompactions(_ areEnabled: Bool) throws(StoreError) {
+        try setOption("disable_auto_compactions", String(!areEnabled))
+    }
+
+    private func setOption(_ name: String, _ value: String) throws(StoreError) {
+        try RocksProblem.check(path) { problem in
+            name.withCString { name in
+                value.withCString { rocksdb_set_options(database, 1, [name], [$0], problem) }
             }
         }
     }
@@ -451,10 +480,15 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         }
 
         func finish() throws(StoreError) {
-            if let error { throw error }
-            if isEmpty { return }
-            try RocksProblem.check(file) { rocksdb_sstfilewriter_finish(writer, $0) }
-            try store.take(file)
+            do throws(StoreError) {
+                if let error { throw error }
+                if isEmpty { return }
+                try RocksProblem.check(file) { rocksdb_sstfilewriter_finish(writer, $0) }
+                try store.take(file)
+            } catch {
+                store.quota?.record(error)
+                throw error
+            }
         }
 
         private func attempt(_ body: (RocksProblem.ErrorPointer) -> Void) {

@@ -78,7 +78,8 @@ package struct StateRepair: Sendable {
     ) throws(StoreError) -> (store: RocksStateStore, damage: String?) {
         if !FileBytes.exists(marker) {
             do throws(StoreError) {
-                let store = try RocksStateStore(directory.statePath, options)
+                let store = try RocksStateStore(
+                    directory.statePath, options, quota: directory.quota)
                 _ = try AppliedState.isMarked(store)
                 _ = try AppliedState.all(in: store)
                 return (store, nil)
@@ -94,7 +95,7 @@ package struct StateRepair: Sendable {
             try moveFilesAside()
             return String(decoding: try FileBytes.read(marker, limit: 1 << 16), as: UTF8.self)
         }
-        let store = try RocksStateStore(directory.statePath, options)
+        let store = try RocksStateStore(directory.statePath, options, quota: directory.quota)
         try AppliedState.begin(store, with: [])
         try attempt { () throws(FileError) in
             try Directory.remove(file: marker)

@@ -39,6 +39,9 @@ extension Worker {
         }
         if awaitsVotes { obstacles.append("the votes of the node that this one replaces") }
         if host.isDiskExhausted { obstacles.append("free space on the disk, which has none left") }
+        if host.isStoreFailing {
+            obstacles.append("the state store, which cannot write (the log names the error)")
+        }
         if let roleObstacle { obstacles.append(roleObstacle) }
         if let text = services.nodeLoad.otherCluster.obstacle(host.nodeRegistry, now: now) {
             obstacles.append(text)
