@@ -177,6 +177,25 @@ struct SmallDiskTests {
         #expect(try store.get([11])?.count == 50_000)
     }
 
+    @Test("a manifest of a later RocksDB is refused with a remedy, and does not count as damage")
+    func laterManifest() throws {
+        let directory = try TemporaryDirectory()
+        let path = directory.file("state")
+        #expect(try RocksStateStore(path).stoppingError == nil)
+        let name = try #require(try Directory.names(in: path).last { $0.hasPrefix("MANIFEST-") })
+        // A whole record (type 1) with an unknown tag, after its masked checksum and its length.
+        let record: [UInt8] = [1, 99]
+        let sum = Checksum.crc32c(record)
+        let masked = (sum >> 15 | sum << 17) &+ 0xA282_EAD8
+        let head: [UInt8] = (0..<4).map { UInt8(truncatingIfNeeded: masked >> (8 * $0)) } + [1, 0]
+        let manifest = path + "/" + name
+        try FileBytes.replace(manifest, with: try FileBytes.read(manifest) + head + record)
+        let error = try #require(throws: StoreError.self) { try RocksStateStore(path) }
+        #expect(error.kind == .newerFormat)
+        #expect(error.problem.hasPrefix("was written by RocksDB "))
+        #expect(error.problem.contains("start the build that has written it"))
+    }
+
     @Test("a read-only disk is reported as read-only")
     func readOnly() throws {
         let disk = try #require(try SmallDisk(bytes: 4 << 20))

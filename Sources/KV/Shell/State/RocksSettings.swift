@@ -44,7 +44,7 @@ struct RocksSettings: ~Copyable {
     private func setTables(_ limits: RocksOptions) {
         let tables: OpaquePointer = rocksdb_block_based_options_create()
         rocksdb_block_based_options_set_block_cache(tables, cache)
-        // RocksDB 9 would write version 6, which 7.8 reports as corruption after a rollback.
+        // RocksDB 9 would write version 6, which 7.8 reports as corruption.
         rocksdb_block_based_options_set_format_version(tables, 5)
         // Partition the filters. A whole filter may be larger than its cache shard, and would then
         // be read and checksummed again for every key.
@@ -75,6 +75,7 @@ struct RocksSettings: ~Copyable {
         rocksdb_options_set_target_file_size_base(options, UInt64(limits.fileBytes))
         rocksdb_options_set_max_bytes_for_level_base(options, UInt64(limits.levelBytes))
         rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1)
+        rocksdb_options_set_disable_auto_compactions(options, limits.compactsAutomatically ? 0 : 1)
     }
 
     func open(_ path: String, isReadOnly: Bool = false) throws(StoreError) -> OpaquePointer {
@@ -119,7 +120,29 @@ enum RocksProblem {
         guard let problem else { return result }
         let text = String(cString: problem)
         rocksdb_free(problem)
+        // RocksDB decodes a record of its manifest only if the checksum is right, so this one is
+        // intact. Version 9 writes such records when it compacts deleted ranges.
+        if text.hasPrefix("Corruption: VersionEdit: ") {
+            throw StoreError(.newerFormat, path, laterVersionProblem(path, text))
+        }
         throw StoreError(kind(of: text), path, text)
+    }
+
+    private static func laterVersionProblem(_ path: String, _ text: String) -> String {
+        let version = writingVersion(path).map { "RocksDB \($0)" } ?? "a later RocksDB"
+        return "was written by \(version), and this build's RocksDB cannot read it (\(text)). "
+            + "The data is intact: start the build that has written it. To change the build, "
+            + "restore a backup, or replace the nodes of a cluster one at a time"
+    }
+
+    /// The version of RocksDB that has last opened the database, from its newest options file.
+    private static func writingVersion(_ path: String) -> Substring? {
+        let names = (try? Directory.names(in: path)) ?? []
+        guard let name = names.last(where: { $0.hasPrefix("OPTIONS-") }),
+            let bytes = try? FileBytes.read(path + "/" + name, limit: 1 << 20)
+        else { return nil }
+        let lines = String(decoding: bytes, as: UTF8.self).split(separator: "\n")
+        return lines.first { $0.contains("rocksdb_version=") }?.split(separator: "=").last
     }
 
     private static func kind(of text: String) -> StoreError.Kind {
