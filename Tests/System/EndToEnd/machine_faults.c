@@ -1,33 +1,46 @@
 // Preloaded into a node by machine_faults.py. The file that FAULTS names holds the error of the
 // wall clock in seconds, the delay of each sync in milliseconds, whether the clock counts as
-// synchronized, and the errno of accept. The file that BOOT_ID names replaces the kernel's.
+// synchronized, the errno of accept, and the faults of the disk under the directory DATA. The file
+// that BOOT_ID names replaces the kernel's.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
+#include <ftw.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
 #include <pthread.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/timex.h>
 #include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
-static struct faults { int64_t clock_error, sync_delay, is_synchronized, accept_error; } none;
+static struct faults {
+    int64_t clock_error, sync_delay, is_synchronized, accept_error;
+    // Writes to the files that match `pattern` fail until `failures` has reached `failures_max`.
+    int64_t failures, write_error, failures_max;
+    // Zero leaves the quota, or the reported free space, as it is.
+    int64_t quota, reported_free, reports_quota, skips_preallocation;
+    char pattern[64];
+} none;
 static volatile struct faults *faults = &none;
 
 __attribute__((constructor)) static void map_faults(void) {
-    int file = open(getenv("FAULTS"), O_RDONLY);
-    faults = mmap(NULL, sizeof none, PROT_READ, MAP_SHARED, file, 0);
+    int file = open(getenv("FAULTS"), O_RDWR);
+    faults = mmap(NULL, sizeof none, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
     close(file);
 }
 
@@ -40,7 +53,60 @@ int fsync(int file) { return delay(), syscall(SYS_fsync, file); }
 
 int fdatasync(int file) { return delay(), syscall(SYS_fdatasync, file); }
 
+static __thread int64_t used;
+
+static int add_file(const char *path, const struct stat *facts, int kind) {
+    used += facts->st_blocks * 512;
+    return 0;
+}
+
+static int64_t quota_left(void) {
+    used = 0;
+    ftw(getenv("DATA"), add_file, 4);
+    return used < faults->quota ? faults->quota - used : 0;
+}
+
+// Sets errno if the file may not be written up to `end`.
+static int is_refused(int file, int64_t end, int is_write) {
+    char link[32], path[512] = "";
+    const char *data = getenv("DATA");
+    snprintf(link, sizeof link, "/proc/self/fd/%d", file);
+    if (readlink(link, path, sizeof path - 1) < 0 || strncmp(path, data, strlen(data))) return 0;
+    if (is_write && faults->failures < faults->failures_max &&
+        fnmatch((const char *)faults->pattern, path + strlen(data), 0) == 0) {
+        faults->failures++;
+        return errno = faults->write_error;
+    }
+    struct stat facts;
+    if (faults->quota == 0 || fstat(file, &facts) < 0) return 0;
+    return end - facts.st_blocks * 512 > quota_left() ? errno = EDQUOT : 0;
+}
+
+static int has_disk_faults(void) { return faults->failures_max || faults->quota; }
+
+ssize_t write(int file, const void *bytes, size_t count) {
+    if (has_disk_faults() && is_refused(file, lseek(file, 0, SEEK_CUR) + count, 1)) return -1;
+    return syscall(SYS_write, file, bytes, count);
+}
+
+int fallocate(int file, int mode, off_t offset, off_t count) {
+    if (faults->skips_preallocation) return 0;
+    if (has_disk_faults() && is_refused(file, offset + count, 0)) return -1;
+    return syscall(SYS_fallocate, file, mode, offset, count);
+}
+
+int statvfs(const char *path, struct statvfs *facts) {
+    int (*original)(const char *, struct statvfs *) = dlsym(RTLD_NEXT, "statvfs");
+    if (original(path, facts) < 0) return -1;
+    if (faults->reported_free) facts->f_bavail = faults->reported_free / facts->f_frsize;
+    if (faults->quota && faults->reports_quota) facts->f_bavail = quota_left() / facts->f_frsize;
+    return 0;
+}
+
 ssize_t pwritev(int file, const struct iovec *parts, int count, off_t offset) {
+    off_t end = offset;
+    for (int index = 0; index < count; index++) end += parts[index].iov_len;
+    if (has_disk_faults() && is_refused(file, end, 1)) return -1;
     if (fcntl(file, F_GETFL) & O_DSYNC) delay();
     return syscall(SYS_pwritev, file, parts, count, offset, 0);
 }
