@@ -294,9 +294,12 @@ extension GroupHandler {
         let stored = services.find(lease.membership.session).flatMap { $0.pointee.stored }
         switch outcome {
         case .stored, .storedCongested:
-            if let stored {
+            // The push may precede this result. If it was refused, nothing is left to finish.
+            if let stored, !stored.isIdle || !stored.marks.contains(.refusedEarly) {
+                stored.marks.remove(.refusedEarly)
                 stored.transferred.append((lease.membership, lease.sequence))
             } else {
+                lease.membership.finishedCount += 1
                 services.groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
             }
         case .droppedFullMessages, .droppedFullBytes, .droppedOverBudget, .droppedAbandoned,

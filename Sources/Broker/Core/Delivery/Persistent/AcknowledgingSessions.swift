@@ -11,6 +11,8 @@ struct AcknowledgingSessions {
         static var held: Marks { Marks(rawValue: 2) }
         /// The session has an acknowledgement that must be proposed in this turn.
         static var urgent: Marks { Marks(rawValue: 4) }
+        /// A QoS 2 entry was refused while no lease of a group waited for an entry to finish.
+        static var refusedEarly: Marks { Marks(rawValue: 8) }
     }
 
     private(set) var due: [SessionRef] = []

@@ -289,6 +289,11 @@ extension Deliverer {
         _ message: inout Message, for refusal: DeliveryVerdict.Refusal, _ entry: PushedEntry,
         group: UInt32?, _ session: SessionHandle
     ) {
+        if entry.flags.level == .exactlyOnce, let stored = session.pointee.stored,
+            stored.transferred.isEmpty
+        {
+            stored.marks.insert(.refusedEarly)
+        }
         var isReturned = false
         if refusal.deniesAccess, let membership = session.pointee.membership(mark: group) {
             isReturned = services.callUp {
