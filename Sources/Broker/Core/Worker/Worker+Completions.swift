@@ -1,4 +1,5 @@
 import Base
+import Dist
 import Inbox
 import KV
 
@@ -73,7 +74,11 @@ extension Worker {
                 task, positions, tenant, isDone ? .decode(result.array) : nil)
         case .route(let task, let entry):
             subscriptionHandler.routeDone(task, entry, isDone ? result.array : nil)
-        case .intentRoute(let task): subscriptionHandler.intentRouteDone(task, isDone: isDone)
+        case .intentRoute(let task, let arrival):
+            if let arrival, isDone, RouteResultDecoder.codes(result)?.first == .groupFull {
+                task.refused.append(task.message.intents[Int(arrival)].subscription.filter)
+            }
+            subscriptionHandler.intentRouteDone(task, isDone: isDone)
         case .groupJoin(let task, let entry):
             subscriptionHandler.joined(
                 task, entry, isDone ? InboxResult.status(of: result.array) : nil)

@@ -246,7 +246,7 @@ package struct StoredSubscription: Equatable, Sendable {
     /// The bit of `options` that is set if the API has added the subscription. MQTT reserves it, so
     /// no client can set it. Stored from `ClusterVersion.purges` on.
     package static let apiMark: UInt8 = 0x40
-    /// The bit of `options` in the intent that removes a group's route when its member moves to
+    /// The bit of `options` in an intent that changes a group's route when its member moves to
     /// another mount point. MQTT reserves it too. From `ClusterVersion.movesMountPoints` on.
     package static let movedMark: UInt8 = 0x80
     /// The `options` of a route that a `HandOver` keeps. No subscription has this retain handling.

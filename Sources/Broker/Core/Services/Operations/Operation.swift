@@ -36,7 +36,8 @@ enum Operation {
     /// indirect so that its payload does not enlarge every `Operation`.
     indirect case routeRemoval(FilterTable.Vacated, WindowCharge)
     /// Applies the route changes of an inbox's intents. The session may no longer exist.
-    case intentRoute(IntentTask)
+    /// `arrival` is the position of the intent, if that adds a member that has moved to its group.
+    case intentRoute(IntentTask, arrival: Int32? = nil)
     case intentsCompleted(IntentTask)
     /// Queries the routes that match a batch of topics.
     case match(TopicBatch)

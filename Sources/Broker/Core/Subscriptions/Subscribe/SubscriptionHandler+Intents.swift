@@ -20,21 +20,28 @@ extension SubscriptionHandler {
     func carryOut(_ task: IntentTask) {
         let message = task.message
         task.waiting = 1
-        for intent in message.intents {
+        for (position, intent) in message.intents.enumerated() {
             let route = storedRoute(
                 message.session, intent.incarnation, intent.subscription.filter,
                 intent.subscription.options & ~StoredSubscription.movedMark,
                 intent.subscription.subscriptionID)
             let tenant = message.session.tenant.withRawSpan { TenantName(bytes: $0) }
-            let isExclusive =
+            let slot =
                 intent.isAddition && route.group != nil
-                && tenant.flatMap { services.tenants.register($0) }.map {
-                    services.tenants.isExclusive(intent.subscription.filter, $0)
-                } == true
+                ? tenant.flatMap { services.tenants.register($0) } : nil
+            let filter = intent.subscription.filter
+            let arrives =
+                slot != nil && intent.subscription.options & StoredSubscription.movedMark != 0
+            // Any other intent adds a member that the limit has admitted before.
+            let membersMax = slot.flatMap {
+                arrives || services.tenants.isExclusive(filter, $0)
+                    ? services.tenants.membersMax(filter, $0) : nil
+            }
             task.waiting += 1
-            let accepted = changeRoute(route, .intentRoute(task)) {
-                if isExclusive { return $0.add(route, membersMax: 1) }
-                if intent.isAddition { $0.add(route) } else { $0.remove(route) }
+            let operation = Operation.intentRoute(task, arrival: arrives ? Int32(position) : nil)
+            let accepted = changeRoute(route, operation) {
+                guard intent.isAddition else { return $0.remove(route) }
+                $0.add(route, membersMax: membersMax ?? .max)
             }
             if accepted {
                 changeMembership(intent, message.session, task)
@@ -87,5 +94,31 @@ extension SubscriptionHandler {
             return
         }
         services.complete(task)
+        if !task.refused.isEmpty { removeRefused(task.refused, of: task.message.session) }
+    }
+
+    /// Ends subscriptions that would deliver nothing, as SUBSCRIBE does if a group is full. The
+    /// command must follow the one that completes their intents.
+    private func removeRefused(_ filters: [[UInt8]], of session: SessionName) {
+        let command = UnsubscribeCommand(session: session, ownerEpoch: .none, filters: filters)
+        services.propose(.unsubscribe(command), about: session) { _ in }
+        guard let name = session.tenant.withRawSpan({ TenantName(bytes: $0) }),
+            let tenant = services.tenants.register(name)
+        else { return }
+        for filter in filters {
+            let cause =
+                services.tenants.isExclusive(filter, tenant)
+                ? EventCause("another session has this exclusive subscription")
+                : EventCause("the group is full", "MaxSharedGroupMembers")
+            services.events.report(.matchError, tenant) {
+                services.record(tenant, session.clientID, because: cause) {
+                    .dist(
+                        .matchError(
+                            filter: String(decoding: filter, as: UTF8.self),
+                            receiver: String(decoding: session.clientID, as: UTF8.self),
+                            reason: "the subscription could not move to the new mount point"))
+                }
+            }
+        }
     }
 }
