@@ -79,11 +79,21 @@ struct MountPointTests {
 
     /// Sets aside all that the queue has.
     private func setAside(_ client: TestClient) {
+        var total: UInt64 = 0
         client.credit(pair.leader)
         pair.commitLeaderCommands()
         while case let pushed = pair.leader.takePushes(), !pushed.isEmpty {
             acknowledge(client, pushed.map(\.sequence), as: .setAside)
+            total += UInt64(pushed.count)
+            client.credit(pair.leader, messages: total + 4_000, restarts: false)
+            pair.commitLeaderCommands()
         }
+    }
+
+    private func insert(qos: UInt8, expiry: UInt32? = nil, to client: TestClient) {
+        let message = InsertCommand.Message(
+            record: [1], expirySeconds: expiry, receivers: [client.receiver(qos: qos)])
+        pair.apply(.insert(InsertCommand(tenant: InboxHarness.tenant, messages: [message])))
     }
 
     // MARK: Filters
@@ -215,6 +225,7 @@ struct MountPointTests {
         client = try connect("b/", after: client)
         #expect(filters(client) == ["a/cmd"] && client.attached.move == nil)
         #expect(acknowledge(client, [1], as: .setAside) == .malformed)
+        #expect(acknowledge(client, [1], as: .receivedEarlier) == .malformed)
     }
 
     // MARK: Queued messages
@@ -237,40 +248,85 @@ struct MountPointTests {
         #expect(pair.leader.machine.checkInvariants().isEmpty)
     }
 
-    @Test("the oldest entries are dropped when more are set aside than the queue may hold")
-    func allowance() throws {
+    @Test("entries of several prefixes stay, although together they exceed the queue's limits")
+    func severalMoves() throws {
         var client = try connect("a/")
-        for numbers in [0..<8, 8..<14] {
+        for (prefix, numbers) in [("b/", 0..<8), ("c/", 8..<14)] {
             pair.insert(numbers, to: [client], limits: limits)
+            client = try connect(prefix, after: client)
             setAside(client)
         }
-        let drops = pair.leader.takeDrops().filter { $0.reason == .queueFull }
-        #expect(drops.reduce(0) { $0 + Int($1.count) } == 4)
+        #expect(pair.leader.show(client)?.setAsideMessages == 14)
         pair.expectSame(client)
+        client = try connect("c/", after: client)
+        #expect(client.attached.queuedMessages == 0 && pair.drain(client).isEmpty)
         client = try connect("", after: client)
-        #expect(pair.drain(client) == Array(4..<14))
+        #expect(pair.drain(client) == Array(0..<14))
     }
 
-    @Test("an entry that is set aside is dropped before it keeps a new one from its packet ID")
-    func packetIDs() throws {
-        let roomy = QueueLimits(messagesMax: 100_000, bytesMax: 0, policy: .dropNewest)
-        let client = try connect("a/")
-        pair.insert(0..<1, to: [client], limits: roomy)
+    @Test("what was queued after the move is dropped instead of being set aside")
+    func laterEntries() throws {
+        var client = try connect("")
+        pair.insert(0..<2, to: [client], limits: limits)
+        client = try connect("b/", user: "other", after: client)
+        pair.disconnect(client)
+        pair.insert(2..<5, to: [client], limits: limits)
+        client = try connect("b/", user: "other", after: client)
         setAside(client)
-        for start in stride(from: 1, to: 64_000, by: 2_000) {
-            #expect(pair.leader.show(client)?.queuedMessages == (start < 60_000 ? 1 : 0))
-            pair.insert(start..<start + 2_000, to: [client], limits: roomy)
-            acknowledge(client, UInt64(start + 1)...UInt64(start + 2_000), as: .acknowledged)
-        }
+        let drops = pair.leader.takeDrops().filter { $0.reason == .notAuthorized }
+        #expect(drops.reduce(0) { $0 + Int($1.count) } == 3)
         pair.expectSame(client)
+        #expect(try pair.drain(connect("", after: client)) == [0, 1])
+    }
+
+    @Test(
+        "more entries than there are packet IDs stay, and keep no new one waiting",
+        arguments: [false, true])
+    func packetIDs(ends: Bool) throws {
+        let roomy = QueueLimits(messagesMax: 100_000, bytesMax: 0, policy: .dropNewest)
+        var client = try connect("a/")
+        for start in stride(from: 0, to: 66_000, by: 2_000) {
+            pair.insert(start..<start + 2_000, to: [client], limits: roomy)
+        }
+        client = try connect("b/", after: client)
+        setAside(client)
+        insert(qos: 2, to: client)
+        #expect(pair.leader.takePushes().map(\.sequence) == [66_001])
+        acknowledge(client, [66_001], as: .pubrecReceived)
+        #expect(pair.leader.show(client)?.setAsideMessages == 66_000)
+        guard !ends else {
+            pair.apply(.terminate(.init(session: client.session, publishesWill: false)))
+            #expect(pair.leader.store.count > 60_000)
+            for _ in 0..<20 { pair.pass(seconds: 1) }
+            return #expect(pair.leader.store.isEmpty)
+        }
+        client = try connect("a/", after: client)
+        #expect(client.attached.queuedMessages == 66_000)
+        let reused = PushMessage.packetID(ofSequence: 66_001)
+        #expect(client.attached.move?.contestedPacketIDs == [reused])
+        #expect(pair.drain(client) == Array(0..<66_000))
+    }
+
+    @Test(
+        "a PUBREC under another prefix finishes an entry, unless that was never sent",
+        arguments: [false, true])
+    func receivedEarlier(isSetAside: Bool) throws {
+        var client = try connect("a/")
+        for _ in 0..<2 { insert(qos: 2, to: client) }
+        pair.disconnect(client, sentThrough: 1)
+        client = try connect("b/", after: client)
+        if isSetAside { setAside(client) }
+        acknowledge(client, [1, 2], as: .receivedEarlier)
+        if !isSetAside { setAside(client) }
+        pair.expectSame(client)
+        #expect(try pair.drainEntries(connect("a/", after: client)).map(\.sequence) == [2])
     }
 
     @Test("an entry that is set aside expires, also with QoS 2", arguments: [UInt8(1), 2])
     func expiry(qos: UInt8) throws {
         var client = try connect("a/")
-        let message = InsertCommand.Message(
-            record: [1], expirySeconds: 5, receivers: [client.receiver(qos: qos)])
-        pair.apply(.insert(InsertCommand(tenant: InboxHarness.tenant, messages: [message])))
+        insert(qos: qos, expiry: 5, to: client)
+        client = try connect("b/", after: client)
         setAside(client)
         pair.pass(seconds: 6)
         client = try connect("", after: client)
@@ -280,8 +336,9 @@ struct MountPointTests {
 
     @Test("a session that ends leaves no row of its mount point")
     func end() throws {
-        let client = try connect(String(repeating: "p", count: 300) + "/")
+        var client = try connect("a/")
         pair.insert(0..<3, to: [client], limits: limits)
+        client = try connect(String(repeating: "p", count: 300) + "/", after: client)
         setAside(client)
         pair.apply(.terminate(.init(session: client.session, publishesWill: false)))
         #expect(pair.leader.store.isEmpty)

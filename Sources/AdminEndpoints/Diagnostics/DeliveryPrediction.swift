@@ -131,13 +131,17 @@ struct DeliveryPrediction {
         guard !prefix.isEmpty else { return }
         let isOutside = !query.topic.isEmpty && !MountPoint(prefix).contains(query.topic)
         let text = "It has the mount point \(Self.quoted(prefix)), so "
+        let setAside =
+            session.setAsideMessages == 0
+            ? ""
+            : " Queued messages of an earlier prefix are set aside: \(session.setAsideMessages)."
         add(
             "mountPoint", isOutside ? .prevents : .none,
             text
                 + (isOutside
                     ? "it gets only topics with that prefix, such as "
                         + "\(Self.quoted(prefix + query.topic))."
-                    : "it sees its topics without that prefix."))
+                    : "it sees its topics without that prefix.") + setAside)
     }
 
     /// Returns the node's ID if it has no name.
@@ -196,8 +200,10 @@ struct DeliveryPrediction {
         var check = DeliveryCheck(
             role, name, topic: query.topic, qos: qos, payloadBytes: query.payloadBytes)
         check.token = session?.owner?.token
-        check.storedMessages = Int(session?.queuedMessages ?? 0)
-        check.storedBytes = Int(clamping: session?.queuedBytes ?? 0)
+        if let session {
+            check.storedMessages = Int(session.queuedMessages) - Int(session.setAsideMessages)
+            check.storedBytes = Int(clamping: session.queuedBytes &- session.setAsideBytes)
+        }
         if let group,
             TopicPrefix(of: group.name) == .share || group.queuedMessages > check.storedMessages
         {

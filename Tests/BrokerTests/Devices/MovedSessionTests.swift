@@ -57,6 +57,19 @@ struct MovedSessionTests {
             stage.settle([backend]) { backend.sending.isEmpty }
         }
 
+        /// Restarts the only node with version 10.
+        func upgrade() {
+            leave()
+            let rig = stage.rig
+            rig.kill(0, losesPower: false)
+            rig.install(VersionRange(oldest: .confinement, newest: .confinement), on: 0)
+            rig.revive(0)
+            let host = { rig.rigWorkers[0].worker.host }
+            let isActive = { host().isReady && host().nodeRegistry.activeVersion == .confinement }
+            #expect(rig.run(40_000) { isActive() })
+            stage.connect(backend, user: "backend")
+        }
+
         /// What the device has received on its current connection, as `TOPIC=PAYLOAD`.
         func received() -> [String] {
             pause()
@@ -186,17 +199,106 @@ struct MovedSessionTests {
         _ = fleet.stage.subscribe(fleet.device, "status")
         fleet.publish(old + "cmd", new + "cmd", new + "status")
         #expect(fleet.received() == ["status=\(new)status"])
-        fleet.leave()
-        let rig = fleet.stage.rig
-        rig.kill(0, losesPower: false)
-        rig.install(VersionRange(oldest: .confinement, newest: .confinement), on: 0)
-        rig.revive(0)
-        let host = { rig.rigWorkers[0].worker.host }
-        #expect(
-            rig.run(40_000) { host().isReady && host().nodeRegistry.activeVersion == .confinement })
-        fleet.stage.connect(fleet.backend, user: "backend")
+        fleet.upgrade()
         try fleet.reconnect(new)
         fleet.publish(old + "cmd", new + "cmd", new + "status")
         #expect(fleet.received() == ["cmd=\(new)cmd", "status=\(new)status"])
+    }
+
+    @Test(
+        "before version 10, its queued messages stay", arguments: [QoS.atLeastOnce, .exactlyOnce])
+    func queuedAtVersion9(qos: QoS) throws {
+        let fleet = try Fleet("a/", version: .purges)
+        _ = fleet.stage.subscribe(fleet.device, "#")
+        fleet.leave()
+        fleet.publish("a/1", "a/2", qos: qos)
+        try fleet.reconnect("b/")
+        _ = fleet.stage.subscribe(fleet.device, "#")
+        fleet.publish("a/live", "b/1", qos: qos)
+        #expect(fleet.received() == ["1=b/1"])
+        fleet.upgrade()
+        try fleet.reconnect("b/")
+        #expect(fleet.received().isEmpty)
+        try fleet.reconnect("a/")
+        #expect(fleet.received() == ["1=a/1", "2=a/2"])
+    }
+
+    @Test(
+        "a filter that it gives up before version 10 does not return",
+        arguments: [("a/", "b/"), ("", "b/"), ("a/", "")])
+    func unsubscribedAtVersion9(old: String, new: String) throws {
+        let fleet = try Fleet(old, version: .purges)
+        _ = fleet.stage.subscribe(fleet.device, "gone", "$share/g/job", "kept")
+        try fleet.reconnect(new)
+        let packetID = fleet.device.unsubscribe(["gone", "never", "$share/g/job"])
+        fleet.pause()
+        #expect(fleet.device.responses[packetID] == [.success, .noSubscriptionExisted, .success])
+        fleet.upgrade()
+        try fleet.reconnect(new)
+        fleet.publish(new + "gone", new + "job", new + "kept")
+        #expect(fleet.received() == ["kept=\(new)kept"])
+    }
+
+    @Test("finalizing disconnects it, and no other client, so that it moves")
+    func finalized() throws {
+        let fleet = try Fleet("a/", nodes: 3, version: .purges)
+        _ = fleet.stage.subscribe(fleet.device, "cmd")
+        fleet.leave()
+        let rig = fleet.stage.rig
+        for node in 0..<3 {
+            rig.kill(node, losesPower: false)
+            rig.install(VersionRange(oldest: .purges, newest: .confinement), on: node)
+            rig.revive(node)
+            #expect(rig.run(40_000) { (0..<3).allSatisfy(rig.isServing) })
+        }
+        fleet.stage.connect(fleet.backend, user: "backend")
+        try fleet.reconnect("b/")
+        fleet.pause()
+        #expect(fleet.device.isConnected)
+        #expect(RigAdminClient(rig).call { $0.finalize(.confinement, $1) } == .done)
+        fleet.stage.settle([fleet.device]) { !fleet.device.isConnected }
+        #expect(fleet.backend.isConnected)
+        try fleet.reconnect("b/")
+        fleet.publish("b/cmd")
+        #expect(fleet.received() == ["cmd=b/cmd"])
+    }
+
+    @Test("a QoS 2 message whose PUBREC comes under the new prefix is not sent again")
+    func pubrecAfterMove() throws {
+        let fleet = try Fleet("a/")
+        _ = fleet.stage.subscribe(fleet.device, "#")
+        fleet.device.acknowledges = false
+        fleet.publish("a/1", "a/2", qos: .exactlyOnce)
+        #expect(fleet.received().count == 2)
+        fleet.leave()
+        fleet.device.acknowledges = true
+        try fleet.reconnect("b/")
+        fleet.device.sendRaw([0x50, 2, 0, 1])
+        fleet.pause()
+        fleet.leave()
+        fleet.device.forgetSession()
+        try fleet.reconnect("a/")
+        #expect(fleet.received() == ["2=a/2"])
+    }
+
+    @Test(
+        "a subscription that finds its new group full ends, and that is logged",
+        arguments: [
+            ("$exclusive/", "ExtendedTopics", "true"), ("$share/g/", "MaxSharedGroupMembers", "1"),
+        ])
+    func fullGroup(group: String, setting: String, value: String) throws {
+        let fleet = try Fleet("a/")
+        try fleet.reconnect("a/", settings: [setting: value])
+        _ = fleet.stage.subscribe(fleet.device, group + "job")
+        let holder = fleet.stage.client("holder", to: 2, user: "holder")
+        _ = fleet.stage.subscribe(holder, group + "b/job")
+        try fleet.reconnect("b/", settings: [setting: value])
+        #expect(fleet.stage.count(.matchError) == 1)
+        fleet.stage.pass([fleet.backend, fleet.device, holder], for: .seconds(21))
+        let packetID = fleet.device.unsubscribe([group + "job"])
+        fleet.publish("b/job", "b/job")
+        fleet.pause([holder])
+        #expect(fleet.device.responses[packetID] == [.noSubscriptionExisted])
+        #expect(holder.received.count == 2)
     }
 }

@@ -103,6 +103,11 @@ class MountPointTests(harness.ClusterTest):
         with self.resume("waiting", "two/") as device:
             backend.publish("two/cmd", "newer")
             self.assertEqual(device.receive()[:2], ("cmd", b"newer"))
+
+        def why():
+            return self.node.api("GET", "/why?client=old-1&topic=two/cmd&tenant=waiting&qos=1").text
+        wait_until(lambda: "Its queue holds 0 messages" in why() or "Its queue holds 1 messages" in why())
+        self.assertIn("are set aside: 2", why())
         session = "/sessions/old-1?tenant=waiting"
         wait_until(lambda: not self.node.api("GET", session).json["online"])
         purge = self.node.api("POST", "/expire/queued", {"tenant": "waiting", "filter": "one/firmware"})

@@ -371,6 +371,9 @@ package struct SessionSummary: Equatable, Sendable, InboxResponse {
     package var mountPoint: [UInt8] = []
     /// Whether the routes have yet to follow the session to its mount point; see `MoveResult`.
     package var isMoving = false
+    /// The part of `queuedMessages` and `queuedBytes` that lies outside the mount point.
+    package var setAsideMessages: UInt32 = 0
+    package var setAsideBytes: UInt64 = 0
 
     package init() {}
 
@@ -399,9 +402,13 @@ package struct SessionSummary: Equatable, Sendable, InboxResponse {
         wire.field(&openIntents)
         wire.field(&offlineSince)
         wire.flag(&isLeavingGroups, flags[16])
-        wire.flag(&isMoving, flags[128])
         if wire.has(flags[32], if: !handOver.isEmpty) { wire.field(&handOver) }
         if wire.has(flags[64], if: !mountPoint.isEmpty) { wire.bytes16(&mountPoint) }
+        if wire.has(flags[128], if: isMoving || setAsideMessages > 0) {
+            wire.field(&isMoving)
+            wire.field(&setAsideMessages)
+            wire.field(&setAsideBytes)
+        }
     }
 }
 

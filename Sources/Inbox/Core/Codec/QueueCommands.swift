@@ -384,6 +384,9 @@ package enum AcknowledgementKind: UInt8, Sendable, CaseIterable {
     /// Sessions only: the message is outside the connection's mount point, and stays in the queue.
     /// From `ClusterVersion.movesMountPoints` on.
     case setAside = 5
+    /// Sessions only: the client has sent PUBREC for a message that an earlier connection has sent
+    /// under another mount point, and has got its PUBREL. From the same version on.
+    case receivedEarlier = 6
 }
 
 /// Acknowledgements of entries of several sessions of one tenant.
@@ -426,7 +429,11 @@ package struct AcknowledgeCommand: Equatable, Sendable {
         self.items = items
     }
 
-    var setsAside: Bool { items.contains { $0.entries.contains { $0.kind == .setAside } } }
+    var concernsMove: Bool {
+        items.contains {
+            $0.entries.contains { $0.kind == .setAside || $0.kind == .receivedEarlier }
+        }
+    }
 
     var reportsFailure: Bool {
         items.contains { $0.entries.contains { $0.kind == .rejected || $0.kind == .failedAlone } }

@@ -18,7 +18,7 @@ extension InboxMachine {
     }
 
     private func isKnownToVersion(_ command: AcknowledgeCommand) -> Bool {
-        !command.setsAside && (version.hasGroupFailures || !command.reportsFailure)
+        !command.concernsMove && (version.hasGroupFailures || !command.reportsFailure)
     }
 
     private func acknowledge(
@@ -48,10 +48,10 @@ extension InboxMachine {
             case .rejected: session.pointee.leases?.reject(entry.sequence)
             case .failedAlone: session.pointee.leases?.confirmFailure(of: entry.sequence)
             case .setAside: setsAside = !isGroup
+            case .receivedEarlier: if !isGroup { finishReceived(at: at, of: index, queue, output) }
             }
         }
         if setsAside { setAside(item.entries, of: index, queue, output) }
-        if !queue.denied.isEmpty { dropExcessSetAside(index, queue, output) }
         resumeDelivery(index, output)
         if !isGroup { trim(index) }
         return .ok
@@ -117,7 +117,7 @@ extension InboxMachine {
     }
 
     /// Handles PUBREC: deletes the message and keeps only the entry's sequence number and flags.
-    private func releaseEntry(_ index: Int32, _ at: Int, _ output: MachineOutput) {
+    func releaseEntry(_ index: Int32, _ at: Int, _ output: MachineOutput) {
         guard let queue = sessions[index].pointee.queue else { return }
         let entry = queue.entries[at]
         beginKey(index, .entry, entry.sequence)
@@ -147,12 +147,17 @@ extension InboxMachine {
         let session = sessions[index]
         guard let queue = session.pointee.queue else { return 0 }
         let messages = Int(queue.messages)
+        // Only entries that were set aside leave so many in memory. Their rows go in steps.
+        let defersRows =
+            !keepsRows && queue.residentCount > InboxLimits.residentEntriesConnected
+            && version.movesMountPoints && session.pointee.kind == .stored
+            && queue.isDense(end: session.pointee.nextSequence)
         var at = queue.head
         while at < queue.entries.count {
             let entry = queue.entries[at]
             at += 1
             if entry.isRemoved { continue }
-            if !keepsRows, !entry.isReleased || session.pointee.kind == .group {
+            if !keepsRows, !defersRows, !entry.isReleased || session.pointee.kind == .group {
                 beginKey(index, .entry, entry.sequence)
                 delete(output)
             }
@@ -163,6 +168,9 @@ extension InboxMachine {
             releaseBody(entry.body, output)
         }
         if let paged = queue.paged { discard(paged, of: index, output) }
+        if defersRows, let oldest = queue.oldestSequence {
+            discardRows(oldest..<session.pointee.nextSequence, of: index)
+        }
         queue.releaseUsage()
         session.pointee.queue = nil
         return messages

@@ -37,7 +37,9 @@ extension InboxMachine {
             return
         }
         guard let pusher = pusher(of: index), pusher.pointee.push != .reading,
-            pusher.pointee.hasCredit, entry.sequence < session.pointee.queue?.windowEnd ?? .max
+            pusher.pointee.hasCredit,
+            entry.sequence < session.pointee.queue?.windowEnd ?? .max
+                || entry.sequence < windowEndPastSetAside(index)
         else { return }
         // An earlier entry has not been pushed, for example after a split. Push the new entry
         // together with it.
@@ -61,7 +63,10 @@ extension InboxMachine {
         _ sequences: Range<UInt64>, _ run: InsertRun, _ records: FieldReader,
         _ receiver: InsertReceiver, to index: Int32, _ output: MachineOutput
     ) {
-        let end = min(sequences.upperBound, sessions[index].pointee.queue?.windowEnd ?? .max)
+        var end = sequences.upperBound
+        if end > sessions[index].pointee.queue?.windowEnd ?? .max {
+            end = min(end, windowEndPastSetAside(index))
+        }
         // If the owner is behind, the run's first message has already started a read.
         guard let pusher = pusher(of: index), pusher.pointee.push != .reading,
             pusher.pointee.hasCredit, pusher.pointee.nextSequence == sequences.lowerBound,
@@ -194,9 +199,15 @@ extension InboxMachine {
         var isCaughtUp = true
         while at < queue.entries.count {
             let entry = queue.entries[at]
+            if entry.isDenied, let run = setAsideRun(containing: entry.sequence, of: index) {
+                at = queue.firstIndex(atOrAfter: run.sequences.upperBound)
+                continue
+            }
             if !entry.isRemoved {
                 guard page.hasRoom, page.entries.count < pusher.pointee.messageCredit,
-                    page.bytes < pusher.pointee.byteCredit, entry.sequence < queue.windowEnd
+                    page.bytes < pusher.pointee.byteCredit,
+                    entry.sequence < queue.windowEnd
+                        || entry.sequence < windowEndPastSetAside(index)
                 else {
                     isCaughtUp = false
                     break

@@ -35,6 +35,7 @@ extension InboxMachine {
             summary.handOver = extras.handOver?.backlog ?? HandOverBacklog()
             summary.isLeavingGroups = isLeavingGroups(index)
             summary.isMoving = isMoving(index)
+            (summary.setAsideMessages, summary.setAsideBytes) = setAsideBacklog(index)
         }
         return summary
     }

@@ -1,4 +1,5 @@
 import Base
+import MQTT
 import RangeAPI
 
 /// Subscriptions of persistent sessions, and the intents that update their routes in dist.
@@ -273,6 +274,7 @@ extension InboxMachine {
                 // reached dist before this addition.
                 removeLate(index, done, output)
             } else if let done, done.carrier == .move {
+                recordMovedRoute(index, output)
                 // A move does not wait for earlier changes of its filters, so any may be late.
                 if done.leaves(wanted, of: result.incarnation) { continue }
                 repairRoute(index, filter, wanted, carrier: .move, output)
@@ -417,7 +419,7 @@ extension InboxMachine {
                     $0.append(bigEndian: $1.number)
                     $0.append($1.isAddition ? 1 : 0)
                     $0.append(bigEndian: $1.incarnation)
-                    $1.subscription.encode(into: &$0)
+                    $1.announced.encode(into: &$0)
                 }
             }
         }
@@ -437,6 +439,17 @@ extension InboxMachine {
             return true
         }
         return response
+    }
+}
+
+extension SessionExtras.Intent {
+    /// The subscription for the home worker, which must know that a member arrives by a move.
+    fileprivate var announced: StoredSubscription {
+        guard isAddition, carrier == .move, TopicPrefix(of: subscription.filter)?.isShared == true
+        else { return subscription }
+        var marked = subscription
+        marked.options |= StoredSubscription.movedMark
+        return marked
     }
 }
 

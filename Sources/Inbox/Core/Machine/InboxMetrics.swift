@@ -101,7 +101,7 @@ extension InboxMachine {
             if let discarded = extras.discarded { lines.append("\(discarded)") }
             if let handOver = extras.handOver { lines.append("\(handOver)") }
             if !extras.formerGroups.isEmpty { lines.append("\(extras.formerGroups)") }
-            if let mount = extras.mount { lines.append("\(Array(mount.setAside.all))") }
+            if let mount = extras.mount { lines.append("\(mount.movedAt) \(mount.setAside.runs)") }
         }
         return lines.joined(separator: "\n")
     }

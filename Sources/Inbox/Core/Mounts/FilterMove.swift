@@ -78,5 +78,18 @@ struct FilterMove {
 }
 
 extension StoredSubscription {
+    /// The filter that will become `filter` when a session moves from the prefix `stored` to that
+    /// of its connection, which could not move it yet. Nil if there can be none.
+    package static func unmovedFilter(of filter: [UInt8], stored: [UInt8], connection: [UInt8])
+        -> [UInt8]?
+    {
+        let back = FilterMove(old: connection, new: stored, hadOtherMountPoint: false)
+        let forth = FilterMove(old: stored, new: connection, hadOtherMountPoint: true)
+        guard back.changesPrefix, let old = back.moved(Self(filter: filter, options: 0)) else {
+            return nil
+        }
+        return forth.moved(old)?.filter == filter ? old.filter : nil
+    }
+
     fileprivate var maximumQoS: QoS { SubscriptionOptions(rawValue: options).maximumQoS }
 }

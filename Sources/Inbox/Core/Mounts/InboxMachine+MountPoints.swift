@@ -55,14 +55,29 @@ extension InboxMachine {
             moveStreamReplays(of: index, move, output)
             forgetFingerprints(of: index, output)
         }
-        reviewSetAside(index, countsAgain: move.changesPrefix || move.new.isEmpty, output)
+        let contested = move.changesPrefix ? contestedPacketIDs(index) : []
+        reviewSetAside(index, countsAgain: move.changesPrefix, output)
+        if move.changesPrefix || move.hadOtherMountPoint {
+            setMovedAt(move.new.isEmpty ? 0 : sessions[index].pointee.nextSequence, index, output)
+        } else if backlog(index).messages == 0, !isMoving(index) {
+            setMovedAt(0, index, output)
+        }
         if command.login.count <= SessionBytes.loginBytesMax { setLongPrefix([], index, output) }
         let outcome = MoveResult(
             awaitsRoutes: isMoving(index),
-            formerGroups: move.new.isEmpty ? [] : formerOrderedGroups(of: index))
-        if outcome != .blank { result.move = outcome }
+            formerGroups: move.new.isEmpty ? [] : formerOrderedGroups(of: index),
+            contestedPacketIDs: contested)
+        let hasSetAside = sessions[index].pointee.extras?.mount?.setAside.runs.isEmpty == false
+        if outcome != .blank || hasSetAside { result.move = outcome }
         trim(index)
         return true
+    }
+
+    /// Call it when a route of a move has changed. Until then, the old route has queued messages.
+    @inline(never)
+    func recordMovedRoute(_ index: Int32, _ output: MachineOutput) {
+        guard sessions[index].pointee.extras?.mount?.movedAt ?? 0 != 0 else { return }
+        setMovedAt(sessions[index].pointee.nextSequence, index, output)
     }
 
     /// Another user's filters never move. An import may not know the user of a session.
@@ -176,19 +191,31 @@ extension InboxMachine {
     private func setLongPrefix(_ prefix: [UInt8], _ index: Int32, _ output: MachineOutput) {
         guard prefix != sessions[index].pointee.extras?.mount?.longPrefix ?? [] else { return }
         mount(index).longPrefix = prefix
+        putMount(index, output)
+    }
+
+    private func setMovedAt(_ sequence: UInt64, _ index: Int32, _ output: MachineOutput) {
+        guard sequence != sessions[index].pointee.extras?.mount?.movedAt ?? 0 else { return }
+        mount(index).movedAt = sequence
+        putMount(index, output)
+    }
+
+    private func putMount(_ index: Int32, _ output: MachineOutput) {
+        let mount = mount(index)
         freeMountIfEmpty(index)
         beginKey(index, .mountPoint)
-        guard !prefix.isEmpty else { return delete(output) }
+        guard mount.hasRow else { return delete(output) }
         beginValue()
-        value.append(lengthPrefixed16: prefix)
+        mount.encode(into: &value)
         put(output)
     }
 
-    /// Call it when the session has ended, and its queue is gone.
+    /// Call it when the session ends, while it has its queue.
     @inline(never)
     func removeMount(_ index: Int32, _ output: MachineOutput) {
-        reviewSetAside(index, countsAgain: true, output)
+        endSetAside(index, output)
         setLongPrefix([], index, output)
+        setMovedAt(0, index, output)
     }
 
     /// Returns the mount state of a record, creating it if needed.

@@ -1,58 +1,73 @@
 import Base
 
-/// The entries of one queue that lie outside the session's mount point, in the order of their
-/// sequences. See `InboxMachine+SetAside`.
+/// The entries of one queue that lie outside the session's mount point, as runs of consecutive
+/// sequences in ascending order. See `InboxMachine+SetAside`.
 ///
-/// An item may outlast its entry. The sequences span at most `spanMax`.
+/// A run may outlast its entries. A backlog is usually one run, and at most one for each entry.
 struct SetAsideEntries {
-    /// What is needed to let an entry count again. Its row is: flags u8 | expires at u64.
-    struct Item: Equatable {
-        let sequence: UInt64
-        /// As in the entry, which loses the expiry of QoS 2 once later entries have been sent.
+    /// What is needed to let entries count again.
+    struct Terms: Equatable {
+        /// That of QoS 2 entries, which lose their own once later entries have been sent; else 0.
         let expiresAt: UInt64
-        /// Whether the entry was one of the `DeniedEntries` before.
+        /// Whether the entries were among the `DeniedEntries` before.
         let wasDenied: Bool
-        /// Whether an earlier connection may have sent it.
+        /// Whether an earlier connection may have sent them.
         let wasSent: Bool
     }
 
-    /// How far an entry may lie behind the end of its queue. At `InboxLimits.packetIDWindow`, it
-    /// would keep new entries from being pushed.
-    static var spanMax: UInt64 { 60_000 }
-
-    private(set) var all: ArraySlice<Item> = []
-
-    /// Returns false if the sequence is known already.
-    mutating func insert(_ item: Item) -> Bool {
-        let position = all.indices.partitionPoint { all[$0].sequence >= item.sequence }
-        guard position == all.endIndex || all[position].sequence != item.sequence else {
-            return false
-        }
-        all.insert(item, at: position)
-        return true
+    /// Its row is: flags u8 | expires at u64 | end u64.
+    struct Run: Equatable {
+        var sequences: Range<UInt64>
+        let terms: Terms
     }
 
-    mutating func removeFirst() { all.removeFirst() }
+    private(set) var runs: [Run] = []
 
-    /// Returns the removed items.
-    mutating func remove(where isRemoved: (Item) -> Bool) -> [Item] {
-        let removed = all.filter(isRemoved)
-        if !removed.isEmpty { all = ArraySlice(all.filter { !isRemoved($0) }) }
-        return removed
+    func run(containing sequence: UInt64) -> Run? {
+        let position = position(of: sequence)
+        guard position < runs.count, runs[position].sequences.contains(sequence) else { return nil }
+        return runs[position]
+    }
+
+    func contains(_ sequence: UInt64) -> Bool { run(containing: sequence) != nil }
+
+    /// Adds sequences that no run has yet, and returns the run that has them now.
+    @discardableResult
+    mutating func insert(_ run: Run) -> Run {
+        let position = position(of: run.sequences.lowerBound)
+        guard position > 0, runs[position - 1].terms == run.terms,
+            runs[position - 1].sequences.upperBound == run.sequences.lowerBound
+        else {
+            runs.insert(run, at: position)
+            return run
+        }
+        let first = runs[position - 1].sequences.lowerBound
+        runs[position - 1].sequences = first..<run.sequences.upperBound
+        return runs[position - 1]
+    }
+
+    /// Adds the run of a row. Rows are loaded in order, and two rows never become one run.
+    mutating func append(_ run: Run) { runs.append(run) }
+
+    func filter(_ isKept: (Run) -> Bool) -> Self { Self(runs: runs.filter(isKept)) }
+
+    /// Of the first run that ends after `sequence`.
+    private func position(of sequence: UInt64) -> Int {
+        runs.indices.partitionPoint { runs[$0].sequences.upperBound > sequence }
     }
 }
 
-extension SetAsideEntries.Item {
+extension SetAsideEntries.Run {
     init(sequence: UInt64, _ row: inout FieldReader) {
         let flags = row.u8()
-        self.init(
-            sequence: sequence, expiresAt: row.u64(), wasDenied: flags & 1 != 0,
-            wasSent: flags & 2 != 0)
+        terms = .init(expiresAt: row.u64(), wasDenied: flags & 1 != 0, wasSent: flags & 2 != 0)
+        sequences = sequence..<max(row.u64(), sequence)
     }
 
     func encode(into row: inout ByteWriter) {
-        let flags: UInt8 = (wasDenied ? 1 : 0) | (wasSent ? 2 : 0)
+        let flags: UInt8 = (terms.wasDenied ? 1 : 0) | (terms.wasSent ? 2 : 0)
         row.append(flags)
-        row.append(bigEndian: expiresAt)
+        row.append(bigEndian: terms.expiresAt)
+        row.append(bigEndian: sequences.upperBound)
     }
 }

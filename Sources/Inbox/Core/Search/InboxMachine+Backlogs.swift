@@ -17,7 +17,10 @@ extension InboxMachine {
                     (kind == .group) == query.isOfGroups
                 else { return }
                 let left = session.pointee.extras?.handOver?.backlog.messages ?? 0
-                let messages = UInt32(clamping: UInt64(backlog(index).messages) + UInt64(left))
+                // No subscriber is behind with what is set aside.
+                let setAside = session.pointee.extras == nil ? 0 : setAsideBacklog(index).messages
+                let queued = backlog(index).messages - setAside
+                let messages = UInt32(clamping: UInt64(queued) + UInt64(left))
                 if query.isOfGroups || messages > 0 && session.pointee.role.isClient {
                     found.append((index, messages))
                 }

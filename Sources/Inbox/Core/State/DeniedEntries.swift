@@ -6,17 +6,12 @@ struct DeniedEntries {
     /// Those with QoS 1 or 2.
     private(set) var reliableMessages: UInt32 = 0
     private(set) var qos0Messages: UInt32 = 0
-    private(set) var bytes: UInt32 = 0
+    private(set) var bytes: UInt64 = 0
 
     var isEmpty: Bool { reliableMessages == 0 && qos0Messages == 0 }
 
-    func canCount(_ size: UInt32) -> Bool { size <= .max - bytes }
-
-    /// Whether these messages alone are more than a queue may hold.
-    func exceeds(_ limits: QueueLimits) -> Bool {
-        limits.messagesMax != 0 && max(reliableMessages, qos0Messages) > limits.messagesMax
-            || limits.bytesMax != 0 && bytes > limits.bytesMax
-    }
+    /// A queue takes no denied message beyond 4 GiB of these.
+    func canCount(_ size: UInt32) -> Bool { bytes + UInt64(size) <= UInt32.max }
 
     mutating func count(_ entry: SessionQueue.Entry, _ sign: Int) {
         if entry.qos == 0 {
@@ -24,6 +19,6 @@ struct DeniedEntries {
         } else {
             reliableMessages = UInt32(Int(reliableMessages) + sign)
         }
-        bytes = UInt32(Int(bytes) + sign * Int(entry.byteCount))
+        bytes = UInt64(Int(bytes) + sign * Int(entry.byteCount))
     }
 }

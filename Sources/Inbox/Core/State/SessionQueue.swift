@@ -201,6 +201,13 @@ final class SessionQueue {
     /// Entries from this sequence number on could repeat the packet ID of the oldest one.
     var windowEnd: UInt64 { oldestSequence.map { $0 + InboxLimits.packetIDWindow } ?? .max }
 
+    /// Whether the sequences up to `end` are few enough to be visited one by one.
+    func isDense(end: UInt64) -> Bool {
+        end - (oldestSequence ?? end) <= UInt64(messages) * Self.denseSequencesPerMessage
+    }
+
+    private static var denseSequencesPerMessage: UInt64 { 16 }
+
     /// Adds the newest entry to a queue that has no paged entries.
     func append(_ entry: Entry) {
         entries.append(entry)
@@ -520,11 +527,11 @@ final class SessionQueue {
     }
 
     /// Records that entries up to `sequence` may have been sent. Those with QoS 2 no longer expire
-    /// [MQTT-4.3.3-7].
-    func keep(through sequence: UInt64) {
+    /// [MQTT-4.3.3-7]. That has been recorded before for the entries up to `earlier`.
+    func keep(after earlier: UInt64 = 0, through sequence: UInt64) {
         // Paged entries get the same treatment when they are loaded.
         if let paged, sequence >= paged.end { paged.pageOutRecent() }
-        for index in head..<entries.count {
+        for index in (earlier == 0 ? head : firstIndex(atOrAfter: earlier))..<entries.count {
             guard entries[index].sequence <= sequence else { return }
             if entries[index].qos == 2 { entries[index].expiresAt = 0 }
         }

@@ -149,6 +149,9 @@ package struct AdminSession: Equatable, Sendable, WireRecord {
     package var subscriptionCount: UInt32 = 0
     package var queuedMessages: UInt32 = 0
     package var queuedBytes: UInt64 = 0
+    /// The part of those that lies outside the session's mount point.
+    package var setAsideMessages: UInt32 = 0
+    package var setAsideBytes: UInt64 = 0
     /// The node to which the client is connected.
     package var node: NodeID?
     /// Milliseconds since 1970; 0 if the session is online or the time is not known.
@@ -181,6 +184,10 @@ package struct AdminSession: Equatable, Sendable, WireRecord {
         wire.field(&node)
         wire.field(&offlineSince)
         wire.field(&subscriptions)
+        if wire.has(flags[8], if: setAsideMessages > 0) {
+            wire.field(&setAsideMessages)
+            wire.field(&setAsideBytes)
+        }
     }
 }
 

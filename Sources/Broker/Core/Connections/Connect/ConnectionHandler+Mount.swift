@@ -39,6 +39,37 @@ extension ConnectionHandler {
             stored != services.sessions.mounts[session]?.prefix ?? []
         else { return accessChecker.sessionLogin(session) }
         services.coldState(session).handshake.hasOtherMountPoint = true
+        services.sweep.awaitsMoves = true
         return accessChecker.sessionLogin(session, storedPrefix: stored)
+    }
+
+    /// Starts a sweep if the cluster has been finalized while connections could not move.
+    func reviewUnmovedSessions() {
+        guard services.sweep.awaitsMoves, sendBuffer.versions.active.movesMountPoints else {
+            return
+        }
+        services.sweep.awaitsMoves = false
+        services.sweep.tenants.formUnion((0..<services.tenants.count).map { TenantSlot(Int32($0)) })
+        services.sweep.next = 0
+    }
+
+    /// Only a new connection moves a session. Until then its filters deliver nothing, and the
+    /// entries of its old prefix keep their packet IDs. Returns whether the client must reconnect.
+    func disconnectIfUnmoved(_ session: SessionHandle) -> Bool {
+        guard session.pointee.stored?.hasOtherMountPoint == true,
+            sendBuffer.versions.active.movesMountPoints
+        else { return false }
+        services.disconnect(
+            session, .serverBusy, .disconnect(.byServer),
+            because: EventCause("its session can now move to its mount point", "MountPoints"))
+        return true
+    }
+
+    /// Call it after CONNACK, and before the first delivery.
+    @inline(never)
+    func releasePacketIDs(of move: MoveResult, _ session: SessionHandle) {
+        for packetID in move.contestedPacketIDs where session.pointee.phase == .live {
+            services.sendAcknowledgement(.pubrel, session, packetID: packetID, reasonCode: .success)
+        }
     }
 }

@@ -61,6 +61,7 @@ extension ConnectionHandler {
             services.recordPubrec(packetID, session)
             deliverer.acknowledgeStored(sequence, .received, session)
         case .releaseUnknown:
+            deliverer.acknowledgeEarlier(packetID: packetID, session)
             services.sendAcknowledgement(
                 .pubrel, session, packetID: packetID, reasonCode: .packetIdentifierNotFound)
         case .ignore: services.metrics[.strayAcknowledgements] &+= 1

@@ -102,8 +102,10 @@ struct SessionQueuePolicy {
         let messages = min(IsolationLimits.keepingUpMessages, UInt64(messagesMax / 8))
         guard isGroup else {
             guard let session = SessionSummary.decode(response) else { return false }
-            return session.isAttached && session.queuedMessages <= messages
-                && session.queuedBytes <= min(IsolationLimits.keepingUpBytes, UInt64(bytesMax / 8))
+            let bytes = min(IsolationLimits.keepingUpBytes, UInt64(bytesMax / 8))
+            return session.isAttached
+                && session.queuedMessages &- session.setAsideMessages <= messages
+                && session.queuedBytes &- session.setAsideBytes <= bytes
         }
         guard let progress = QueueProgress.decode(response) else { return false }
         let backlog = progress.newestSequence &- progress.consumed

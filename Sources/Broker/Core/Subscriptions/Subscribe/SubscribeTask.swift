@@ -93,8 +93,8 @@ final class SubscribeTask {
     /// The name of a persistent session. Its routes are changed even if its connection closes in
     /// the meantime.
     var name: SessionName?
-    /// The SUBSCRIBE whose rejected filters this task rolls back. Its SUBACK is sent after the
-    /// rollback.
+    /// The packet whose response follows this task. That is a SUBSCRIBE whose rejected filters the
+    /// task rolls back, or an UNSUBSCRIBE whose filters it has twice, once for each mount point.
     var origin: SubscribeTask?
     /// The filters that `divide` has left out, each with the position of its last occurrence.
     private(set) var repeats: [(position: Int, last: Int)] = []
@@ -136,6 +136,17 @@ final class SubscribeTask {
         for (position, last) in repeats where entries[last].code.isFailure {
             entries[position].code = entries[last].code
         }
+    }
+
+    /// Returns `origin`, with the reason codes that this task has found for it.
+    @inline(never)
+    func settle(_ origin: SubscribeTask) -> SubscribeTask {
+        for position in origin.entries.indices where !origin.isSubscribe {
+            let (own, other) = (entries[position], entries[origin.entries.count + position])
+            let takesOther = own.code == .noSubscriptionExisted || other.code.isFailure
+            origin.entries[position].code = takesOther ? other.code : own.code
+        }
+        return origin
     }
 
     /// Whether the session was granted a filter. The packet may contain the same filter twice.
@@ -183,6 +194,8 @@ final class IntentTask {
     let isOwn: Bool
     var waiting = 0
     var hasFailed = false
+    /// The filters to which the session has moved, and whose groups are full.
+    var refused: [[UInt8]] = []
 
     init(_ message: IntentReadyMessage, isOwn: Bool) {
         self.message = message

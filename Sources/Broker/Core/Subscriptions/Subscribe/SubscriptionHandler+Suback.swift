@@ -30,7 +30,7 @@ extension SubscriptionHandler {
         defer { if task.replaying == 0 { replayer.completeIntents(task) } }
         services.withSession(task.session) { session in
             if refused.isEmpty {
-                respond(task.origin ?? task, session)
+                respond(task.origin.map(task.settle) ?? task, session)
             } else {
                 rollBackRejected(refused, of: task, session)
             }

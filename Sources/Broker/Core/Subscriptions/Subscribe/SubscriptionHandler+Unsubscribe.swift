@@ -143,7 +143,44 @@ extension SubscriptionHandler {
         let valid = task.entries.indices.filter { task.entries[$0].changesRoute }
         guard !valid.isEmpty, services.find(task.session) != nil else { return }
         task.charge = services.subscribing.charge(valid.count, to: session.pointee.tenant)
+        if session.pointee.stored?.hasOtherMountPoint == true {
+            return removeWithUnmoved(task, valid, session)
+        }
         removeSubscriptions(task, valid, session)
+    }
+
+    /// A session that has not moved yet may have a filter under its stored prefix too. Its move
+    /// would turn that one into the filter that the client has given up.
+    @inline(never)
+    private func removeWithUnmoved(_ task: SubscribeTask, _ valid: [Int], _ session: SessionHandle)
+    {
+        let name = services.sessionName(session)
+        let prefix = services.sessions.mounts[session]?.prefix ?? []
+        task.waiting += 1
+        let isSent = services.query(.show(name), about: name) { [self] response in
+            guard let stored = response.flatMap(SessionSummary.decode)?.mountPoint,
+                let session = services.find(task.session)
+            else { return failStored(task, valid) }
+            let removal = SubscribeTask(
+                session: task.session, packetID: task.packetID, isSubscribe: false)
+            removal.origin = task
+            removal.charge = exchange(&task.charge, with: .none)
+            removal.entries = task.entries
+            var positions = valid
+            for var entry in task.entries {
+                let unmoved = StoredSubscription.unmovedFilter(
+                    of: entry.filter, stored: stored, connection: prefix)
+                if let unmoved, entry.changesRoute {
+                    entry.filter = unmoved
+                    positions.append(removal.entries.count)
+                } else {
+                    entry.code = .noSubscriptionExisted
+                }
+                removal.entries.append(entry)
+            }
+            removeSubscriptions(removal, positions, session)
+        }
+        if !isSent { failStored(task, valid) }
     }
 
     func removeSubscriptions(_ task: SubscribeTask, _ valid: [Int], _ session: SessionHandle) {

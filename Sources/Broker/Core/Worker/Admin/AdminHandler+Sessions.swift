@@ -187,5 +187,7 @@ extension AdminSession {
         subscriptionCount = summary.subscriptionCount
         queuedMessages = summary.queuedMessages
         queuedBytes = summary.queuedBytes
+        setAsideMessages = summary.setAsideMessages
+        setAsideBytes = summary.setAsideBytes
     }
 }

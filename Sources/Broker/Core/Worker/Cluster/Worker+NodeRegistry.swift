@@ -35,6 +35,7 @@ extension Worker {
         }
         services.port.nodeRegistryChanged(host.nodeRegistry)
         applyNodeEpochs()
+        connectionHandler.reviewUnmovedSessions()
         services.updateDrainState()
         router.reviewRepair()
         registerOwnAddress()
