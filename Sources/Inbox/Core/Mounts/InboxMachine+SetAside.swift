@@ -6,7 +6,7 @@ import RangeAPI
 ///
 /// ```
 ///   pushed ──`AcknowledgementKind.setAside`──> set aside ──attach with another prefix──> counted
-///                                                  └──expiry, or a policy that displaces──> dropped
+///                                                  └──expiry, or drop policy──> dropped
 /// ```
 /// The index has no topics, so only the owner can tell which entries are outside. An entry that is
 /// set aside stays in memory and in its place. It is not pushed and holds no packet ID. It is one
