@@ -18,6 +18,8 @@ struct BatchImport {
     /// The entries that the caller has left out.
     var skipped = 0
     var keepsExisting = false
+    /// Whether the entries are retained messages from another broker.
+    var isCopy = false
 
     private func batch(at start: Int) -> [JSONValue] {
         var bytes = 0
@@ -34,6 +36,7 @@ struct BatchImport {
         let notes = try client.warnings(ifUnknown: tenant)
         let path = APIPath("import", kind).with([
             "tenant": tenant, "keepExisting": keepsExisting ? "true" : nil,
+            "copy": isCopy ? "true" : nil,
         ])
         var start = 0
         var bar = ProgressBar()

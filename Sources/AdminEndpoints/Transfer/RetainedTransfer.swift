@@ -12,7 +12,8 @@ enum RetainedTransfer {
 
     static let routes = [
         Route("GET /api/v1/export/retained?tenant&filter&limit&cursor", .viewer, .tenant, export),
-        Route("POST /api/v1/import/retained?tenant&keepExisting", .operator, .tenant, importAll),
+        Route(
+            "POST /api/v1/import/retained?tenant&keepExisting&copy", .operator, .tenant, importAll),
     ]
 
     /// A page is the response of one range, which bounds its bytes.
@@ -55,6 +56,9 @@ enum RetainedTransfer {
         let tenant = try request.tenant()
         let client = request.client
         let keepsExisting = try request.flag("keepExisting") == true
+        let publisher =
+            try request.flag("copy") == true
+            ? RetainOnlyPublisher.copyClientID : RetainOnlyPublisher.clientID
         let items = try input.decode().retained
         try Problem.checkImportSize("retained", items.count)
         var publishes: [AdminPublish] = []
@@ -68,7 +72,7 @@ enum RetainedTransfer {
                     throw .member("topic", "unique")
                 }
                 publish.message.retain = true
-                publish.message.publisher = RetainOnlyPublisher.clientID
+                publish.message.publisher = publisher
                 // Any other key could claim that a message is from a user of its choice.
                 publish.keepsStamps = request.caller.role == .admin && request.caller.tenant == nil
                 publishes.append(publish)
@@ -91,28 +95,36 @@ enum RetainedTransfer {
         _ publishes: [AdminPublish], in tenant: TenantName, keepsExisting: Bool,
         _ client: AdminClient
     ) async throws(Problem) -> [ImportOutcome] {
-        let wasEqual = try await find(publishes.map(\.message.topic), tenant, client) {
-            index, found in
-            let (old, new) = (found.message, publishes[index].message)
-            return (old.payload, old.qos, old.properties, old.expirySeconds)
-                == (new.payload, new.qos, new.properties, nil) && new.expirySeconds == nil
+        let planned = try await find(publishes.map(\.message.topic), tenant, client) {
+            keepsExisting ? .skipped : plan(publishes[$0].message, over: $1.message)
         }
-        var outcomes: [ImportOutcome] = wasEqual.map { _ in keepsExisting ? .skipped : .unchanged }
-        let positions = publishes.indices.filter {
-            wasEqual[$0].map { !$0 && !keepsExisting } ?? true
-        }
+        var outcomes = planned.map { $0 ?? .created }
+        let positions = outcomes.indices.filter { [.created, .replaced].contains(outcomes[$0]) }
         let changed = positions.map { publishes[$0] }
         let results = await PublishEndpoint.send(changed[...], client)
         for (index, position) in positions.enumerated() {
             var subject: String { "topic '\(changed[index].message.topic.text)'" }
-            if case .failure(let problem) = results[index] {
-                outcomes[position] = try ImportOutcome(problem, of: subject)
-            } else if case .success(false) = results[index] {
-                outcomes[position] = wasEqual[position] == nil ? .created : .replaced
-            } else {
+            switch results[index] {
+            case .failure(let problem): outcomes[position] = try ImportOutcome(problem, of: subject)
+            case .success(.noMatchingSubscribers): break
+            // A client has published on the topic since it was read.
+            case .success(.dropped): outcomes[position] = .skipped
+            case .success(.delivered):
                 outcomes[position] = .failed("\(subject): the message was delayed, not retained")
             }
         }
         return outcomes
+    }
+
+    /// What an import does with a topic that has a retained message.
+    private static func plan(_ new: AdminMessage, over old: AdminMessage) -> ImportOutcome {
+        if (old.payload, old.qos, old.properties) == (new.payload, new.qos, new.properties),
+            old.expirySeconds == nil, new.expirySeconds == nil
+        {
+            return .unchanged
+        }
+        // The other broker knows nothing of what was published here.
+        let isCopy = new.publisher == RetainOnlyPublisher.copyClientID
+        return isCopy && old.publisher != new.publisher ? .skipped : .replaced
     }
 }

@@ -14,7 +14,7 @@ extension RetainedCommand {
             discussion: """
                 Exits with 0 if it stores as many messages as the other broker or --expect counts, \
                 with 1 if the numbers differ, and with 3 if there is no count. Subscribers are not \
-                notified, and repeating is safe.
+                notified. Repeating is safe: a copy replaces only what a copy has stored.
                 """)
 
         @Argument(help: "Topic filters. # omits topics that begin with $.") var filters = ["#"]
@@ -33,9 +33,10 @@ extension RetainedCommand {
             }
             var reader = RetainedReader(
                 try remote.login(timeout: client.options.timeout.duration), quiet: quiet.duration)
-            // Learn of a wrong address, key or role before the work.
+            // Learn of a wrong address, key, role or release before the work.
+            let path = APIPath("import", "retained").with(["copy": "true"])
             try client.send(
-                .post, destination.tenant.add(to: APIPath("import", "retained")),
+                .post, destination.tenant.add(to: path),
                 body: .body(RetainedImportBody.self, [\.retained: .list([])]))
             let messages: [SinkMessage]
             do {
@@ -51,7 +52,7 @@ extension RetainedCommand {
                 expect.map(Int.init)
                 ?? (filters.contains("#")
                     ? reader.reportedCount(patience: countTimeout.duration) : nil)
-            let stored = try destination.store(messages.map(Self.json), client)
+            let stored = try destination.store(messages.map(Self.json), isCopy: true, client)
             let failure = stored.failure ?? doubt(messages.count, expected)
             var report = CtlReport(
                 json: stored.json.adding([

@@ -9,12 +9,13 @@ extension RetainedCommand {
         @Flag(help: "Skip topics that already have a retained message.") var keepExisting = false
         @OptionGroup var tenant: TenantOption
 
-        func store(_ messages: [JSONValue], warnings: [String] = [], _ client: APIClient)
-            throws(CtlError) -> CtlReport
-        {
+        func store(
+            _ messages: [JSONValue], warnings: [String] = [], isCopy: Bool = false,
+            _ client: APIClient
+        ) throws(CtlError) -> CtlReport {
             try BatchImport(
                 kind: "retained", entries: messages, warnings: warnings, noun: "retained messages",
-                batchMax: BatchImport.separateItemsMax, keepsExisting: keepExisting
+                batchMax: BatchImport.separateItemsMax, keepsExisting: keepExisting, isCopy: isCopy
             ).run(client, tenant: tenant.tenant)
         }
     }

@@ -38,9 +38,11 @@ struct MessageStamp: Equatable, BitwiseCopyable {
         (rawValue ^ publisherHash) & Self.publisherMask == 0
     }
 
+    func hasPublisher(of other: MessageStamp) -> Bool { isFrom(other.rawValue) }
+
     /// The inbox bucket of this will, if `next` is another client's publish.
     func willBucket(before next: MessageStamp) -> UInt16? {
-        guard isWill, !next.isWill, !isFrom(next.rawValue) else { return nil }
+        guard isWill, !next.isWill, !hasPublisher(of: next) else { return nil }
         return UInt16(truncatingIfNeeded: rawValue >> Self.publisherBits)
     }
 }

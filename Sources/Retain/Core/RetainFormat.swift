@@ -63,8 +63,8 @@ package enum RetainCode: UInt8, Sendable, CaseIterable {
     /// This message, a later one of the same outbox or a newer status was already applied, so
     /// nothing changed. The result's version is below that of any newer message.
     case overtaken = 5
-    /// The message is younger than the command's minimum age, or newer than its
-    /// `WillCondition`, so it stays.
+    /// The message is younger than the command's minimum age, newer than its `WillCondition`, or
+    /// not from the publisher of a copy, so it stays.
     case kept = 6
 
     /// The tenant has reached the command's limit on retained topics in this range.
@@ -127,6 +127,8 @@ enum RetainAction: UInt8 {
     static let hasCondition: UInt8 = 0x40
     /// From `ClusterVersion.purges` on: a `RetainWriter` precedes the tenant.
     static let hasWriter: UInt8 = 0x20
+    /// From `ClusterVersion.marksCopiedRetained` on: another publisher's message stays.
+    static let isCopy: UInt8 = 0x10
 }
 
 /// Encodes a batch of retained messages for one range.
@@ -142,6 +144,7 @@ enum RetainAction: UInt8 {
 ///             0x81 and 0x82 are like 1 and 2, with an `OutboxSource` after that byte
 ///             0xC1 and 0xC2 have a `WillCondition` after the source, 0x41 and 0x42 in its place
 ///             with the flag 0x20, a `RetainWriter` u32 precedes the tenant
+///             with the flag 0x10, a set replaces only a message of its own publisher
 ///   result:   version u8 (1), count u32, then for each item: RetainCode u8, version u64,
 ///             a bucket u16 if the code has the flag 0x80, and a writer u32 if it has 0x40
 /// ```
@@ -168,9 +171,9 @@ package struct RetainCommandEncoder: ~Copyable {
     package mutating func set(
         tenant: [UInt8], topic: [UInt8], record: RawSpan, expirySeconds: UInt32 = never,
         topicsMax: UInt32 = .max, bytesMax: UInt64 = .max, source: OutboxSource? = nil,
-        will: WillCondition? = nil
+        will: WillCondition? = nil, isCopy: Bool = false
     ) {
-        begin(.set, tenant, source, will: will)
+        begin(.set, tenant, source, will: will, isCopy: isCopy)
         writer.append(lengthPrefixed16: topic)
         writer.append(bigEndian: expirySeconds)
         writer.append(bigEndian: topicsMax)
@@ -216,11 +219,12 @@ package struct RetainCommandEncoder: ~Copyable {
 
     private mutating func begin(
         _ action: RetainAction, _ tenant: [UInt8], _ source: OutboxSource? = nil,
-        will: WillCondition? = nil
+        will: WillCondition? = nil, isCopy: Bool = false
     ) {
         count += 1
         writer.patch(bigEndian: UInt32(count), at: 1)
         var flags = source == nil ? 0 : RetainAction.hasSource
+        if isCopy { flags |= RetainAction.isCopy }
         if author != .unknown { flags |= RetainAction.hasWriter }
         writer.append(action.rawValue | flags | (will == nil ? 0 : RetainAction.hasCondition))
         source?.encode(into: &writer)

@@ -93,6 +93,7 @@ package final class RetainMachine: RangeMachine {
         var source: OutboxSource?
         var will: WillCondition?
         var writer = RetainWriter.unknown
+        var isCopy = false
         let position: ApplyPosition
     }
 
@@ -104,9 +105,10 @@ package final class RetainMachine: RangeMachine {
             let first = try reader.readUInt8(command)
             let newFlags = position.version.ordersRetainedWills ? RetainAction.hasCondition : 0
             let writerFlag = position.version.ordersRetainedFanOut ? RetainAction.hasWriter : 0
-            let flags = RetainAction.hasSource | newFlags | writerFlag
+            let copyFlag = position.version.marksCopiedRetained ? RetainAction.isCopy : 0
+            let flags = RetainAction.hasSource | newFlags | writerFlag | copyFlag
             guard let action = RetainAction(rawValue: first & ~flags) else { throw ByteShortage() }
-            var origin = Origin(position: position)
+            var origin = Origin(isCopy: first & copyFlag != 0, position: position)
             if first & RetainAction.hasSource != 0 {
                 origin.source = try OutboxSource(command, &reader)
             }
@@ -204,6 +206,9 @@ package final class RetainMachine: RangeMachine {
         return command.extracting(topicRange.range).withUnsafeBytes { topic in
             let known = index.tenant(tenant).flatMap { index.find($0, topic) }
             if let late = lateResult(origin, stamp, known) { return late }
+            if origin.isCopy, let known, !index.stamp(known).hasPublisher(of: stamp) {
+                return RetainResult(code: .kept, version: 0)
+            }
             if isFull { return RetainResult(code: .rangeFull, version: 0) }
             let held = index.tenant(tenant).flatMap { index.tenants[$0] }
             if let refusal = refusal(known, held, record.count, topicsMax, bytesMax) {

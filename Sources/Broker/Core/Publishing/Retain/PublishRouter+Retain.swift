@@ -64,7 +64,8 @@ extension PublishRouter {
                 expirySeconds: expiry ?? RetainCommandEncoder.never,
                 topicsMax: task.exhausted == .totalRetainTopics || task.isOnFullDisk ? 0 : .max,
                 bytesMax: task.exhausted == .totalRetainMessageSpaceBytes ? 0 : .max,
-                source: source, will: will)
+                source: source, will: will,
+                isCopy: task.isCopy && sendBuffer.versions.active.marksCopiedRetained)
         }
         let key = RetainKeys.routingKey(tenant: tenant, topic: topic)
         let accepted = services.propose(.retain, key, .retain(task)) {
@@ -156,6 +157,9 @@ extension PublishRouter {
             let code = first?.code ?? .malformed
             if code == .kept, case .outbox(let outbox) = task.origin {
                 willOutdated(task, outbox)
+            } else if code == .kept {
+                finish(task.origin, .dropped)
+                endCommit(task, isRouted: false)
             } else if code.isDone {
                 if let first, code != .overtaken {
                     if !task.isRepeated { reportRetained(task, code) }

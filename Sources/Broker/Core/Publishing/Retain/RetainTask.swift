@@ -41,10 +41,14 @@ final class RetainTask {
 extension RetainTask {
     /// Whether `RetainOnlyPublisher` sent the message. An MQTT client with the same client ID does
     /// not count.
-    var isRetainOnly: Bool {
+    var isRetainOnly: Bool { isFrom(RetainOnlyPublisher.clientID) || isCopy }
+
+    var isCopy: Bool { isFrom(RetainOnlyPublisher.copyClientID) }
+
+    private func isFrom(_ publisher: @autoclosure () -> [UInt8]) -> Bool {
         guard case .admin = origin else { return false }
         let message = Message(record: record.bytes, tenant: tenant, block: record)
-        return message.publisher.elementsEqual(RetainOnlyPublisher.clientID)
+        return message.publisher.elementsEqual(publisher())
     }
 }
 
