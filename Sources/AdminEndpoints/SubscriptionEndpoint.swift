@@ -19,11 +19,14 @@ enum SubscriptionEndpoint {
         async throws(Problem) -> Output<SubscriptionBody>
     {
         let name = try SessionEndpoint.name(request)
-        let wanted = try AdminSubscription(try input.decode())
+        let body = try input.decode()
+        var wanted = try AdminSubscription(body, defaultQoS: .atMostOnce)
         request.audit.describe("filter \(wanted.filter.text)")
         let session = try await SessionEndpoint.find(name, request.client)
         let grant: AdminGrant
         if session.isStored {
+            // With QoS 0, the session would miss what is published while it is offline.
+            wanted = try AdminSubscription(body, defaultQoS: .atLeastOnce)
             grant = try await request.client.subscribe(name, wanted)
         } else if let owner = session.owner {
             let response = try await request.client.queryOrThrow(
@@ -73,11 +76,12 @@ enum SubscriptionEndpoint {
 }
 
 extension AdminSubscription {
-    init(_ body: SubscriptionRequestBody) throws(Problem) {
+    init(_ body: SubscriptionRequestBody, defaultQoS: QoS) throws(Problem) {
         guard body.filter.utf8.count <= 0xFFFF else { throw Problem(.filterInvalid) }
         let options = SubscriptionOptions(
-            maximumQoS: try body.qos.checkedQoS(), noLocal: body.noLocal ?? false,
-            retainAsPublished: body.retainAsPublished ?? false, retainHandling: .send)
+            maximumQoS: try body.qos == nil ? defaultQoS : body.qos.checkedQoS(),
+            noLocal: body.noLocal ?? false, retainAsPublished: body.retainAsPublished ?? false,
+            retainHandling: .send)
         let identifier = try body.subscriptionIdentifier
             .checked("subscriptionIdentifier", 1...268_435_455)
         self.init(

@@ -49,7 +49,7 @@ schemas:
       qos:
         minimum: 0
         maximum: 2
-        description: The default is 0.
+        description: The default is 1 for a persistent session, and otherwise 0.
       noLocal:
         description: The default is false.
       retainAsPublished:

@@ -7,7 +7,10 @@ package struct AutoSubscription: Sendable {
     static let countMax = 20
 
     package let text: String
+    /// Without `qos=`, these have QoS 0.
     package let options: SubscriptionOptions
+    /// If false, a persistent session's new subscription gets QoS 1.
+    package let hasQoS: Bool
 
     package var filter: ClientTopicTemplate { ClientTopicTemplate(text) }
 
@@ -29,6 +32,7 @@ package struct AutoSubscription: Sendable {
             words.removeLast()
         }
         text = words.joined(separator: " ").trimmed
+        hasQoS = values["qos"] != nil
         // A resumed session that has the subscription gets no retained messages again.
         options = SubscriptionOptions(
             maximumQoS: QoS(rawValue: values["qos"] ?? 0) ?? .atMostOnce,

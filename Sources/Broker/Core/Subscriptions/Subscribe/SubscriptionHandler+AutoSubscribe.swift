@@ -43,7 +43,8 @@ extension SubscriptionHandler {
             return services.callUp { $0.accept(pending.attachment, session) }
         }
         var writer = ByteWriter()
-        SubscribeRequest(packetID: 1, entries: pending.entries).encode(.v5, into: &writer)
+        SubscribeRequest(packetID: 1, entries: pending.entries.map(\.request))
+            .encode(.v5, into: &writer)
         writer.array.withRawSpan { bytes in
             guard
                 case .frame(let header) = FixedHeader.decode(
@@ -76,17 +77,30 @@ extension SubscriptionHandler {
         }
     }
 
-    private func automaticEntries(_ session: SessionHandle) -> [SubscribeRequest.Entry] {
+    /// QoS 1 for a persistent session, which would otherwise miss what is published while it is
+    /// offline. Rules that allow the filter only at QoS 0 must not cost it the subscription.
+    private func defaultQoS(of filter: [UInt8], _ session: SessionHandle) -> QoS {
+        guard session.pointee.windows.isStored,
+            let parsed = try? accessChecker.syntax(of: session.pointee.tenant)
+                .parse(filter: accessChecker.mounted(filter: filter, session)),
+            accessChecker.permits(.subscribe, parsed, .atLeastOnce, session)
+        else { return .atMostOnce }
+        return .atLeastOnce
+    }
+
+    private func automaticEntries(_ session: SessionHandle) -> [PendingConnack.Entry] {
         let list =
             AutoSubscription.list(
                 services.tenants[session.pointee.tenant].pointee.settings.autoSubscribe)
             ?? []
-        return list.compactMap { one -> SubscribeRequest.Entry? in
+        return list.compactMap { one -> PendingConnack.Entry? in
             if let filter = one.filter.expand(
                 clientID: session.pointee.clientID, user: session.pointee.principal),
                 TopicFilter.isValid(filter)
             {
-                return SubscribeRequest.Entry(filter: filter, options: one.options)
+                let qos = one.hasQoS ? one.options.maximumQoS : defaultQoS(of: filter, session)
+                let options = one.options.with(maximumQoS: qos)
+                return (SubscribeRequest.Entry(filter: filter, options: options), one.hasQoS)
             }
             let cause = EventCause(
                 "the client ID or user is empty, or has /, +, # or a leading $", "AutoSubscribe")
