@@ -33,7 +33,11 @@ extension Worker {
             + String(decoding: dropped.session.clientID, as: UTF8.self)
         let stop = SessionEvent.sessionStop(sessionID: sessionID, isStored: true)
         switch dropped.reason {
-        case .messageExpired, .qos0Offline, .groupEnded, .mailboxFull, .notAuthorized, .purged:
+        case .messageExpired:
+            report(
+                .storedDropped(reason: reason), dropped, tenant, dropping: reason,
+                because: dropped.expiryCause)
+        case .qos0Offline, .groupEnded, .mailboxFull, .notAuthorized, .purged:
             report(.storedDropped(reason: reason), dropped, tenant, dropping: reason)
         case .leftBySession:
             let cause = EventCause("the session has ended")
@@ -97,5 +101,14 @@ extension Worker {
         services.countDrop(
             reason, kind: event.kind, tenant, count: Int(dropped.count),
             client: BucketHash.hash(name), build)
+    }
+}
+
+extension InboxDroppedMessage {
+    fileprivate var expiryCause: EventCause? {
+        guard !topic.isEmpty else { return nil }
+        let name = String(decoding: topic, as: UTF8.self)
+        let subject = count == 1 ? "a message" : "\(count) messages, the oldest"
+        return EventCause("\(subject) on '\(name)'\(count == 1 ? "" : ",") expired in the queue")
     }
 }

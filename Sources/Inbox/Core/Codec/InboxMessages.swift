@@ -362,6 +362,18 @@ package struct InboxDroppedMessage: Equatable, Sendable {
     package var principal: [UInt8]
     /// The connection that has ended. Only the reason `nodeLost` has one.
     package var ownerEpoch: OwnerEpoch?
+    /// The topic of the oldest of the messages that have expired. Empty if it is not known.
+    package var topic: [UInt8] = []
+
+    func encode(into writer: inout ByteWriter) {
+        writer.append(InboxLimits.formatVersion)
+        session.encode(into: &writer)
+        writer.append(reason.rawValue)
+        writer.append(bigEndian: count)
+        writer.append(lengthPrefixed16: principal)
+        if let ownerEpoch { writer.append(bigEndian: ownerEpoch.rawValue) }
+        if !topic.isEmpty { writer.append(lengthPrefixed16: topic) }
+    }
 
     package static func decode(_ bytes: UnsafeRawBufferPointer) -> InboxDroppedMessage? {
         var fields = FieldReader(bytes)
@@ -371,9 +383,11 @@ package struct InboxDroppedMessage: Equatable, Sendable {
         let count = fields.u32()
         let principal = fields.bytes16()
         let epoch = reason == .nodeLost ? OwnerEpoch(fields.u64()) : nil
+        let topic = fields.remaining > 0 ? fields.bytes16() : []
         guard fields.isComplete else { return nil }
         return InboxDroppedMessage(
-            session: session, reason: reason, count: count, principal: principal, ownerEpoch: epoch)
+            session: session, reason: reason, count: count, principal: principal, ownerEpoch: epoch,
+            topic: topic)
     }
 }
 

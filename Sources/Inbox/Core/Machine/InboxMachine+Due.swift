@@ -64,6 +64,7 @@ extension InboxMachine {
                 schedule(first.session)
             }
         }
+        reportExpired(output)
     }
 
     private func processDue(
@@ -91,24 +92,49 @@ extension InboxMachine {
         if changesMeta || session.pointee.kind == .residue { putMetaOrRemove(index, output) }
     }
 
+    /// The caller must call `reportExpired` before the end of the machine's call.
     func removeExpiredEntries(_ index: Int32, _ output: MachineOutput) {
         guard !sessions[index].pointee.isConnected,
             let queue = sessions[index].pointee.queue, queue.nextExpiry <= time.milliseconds
         else { return }
         var expired: [UInt64] = []
         var dropped = 0
+        var oldest: SessionQueue.Entry?
         for entry in queue.entries[queue.head...]
         where !entry.isRemoved && !entry.isReleased && isExpired(entry) {
             expired.append(entry.sequence)
             // A member that holds an entry delivers or counts it.
-            if sessions[index].pointee.leases?.isLeased(entry.sequence) != true { dropped += 1 }
+            guard sessions[index].pointee.leases?.isLeased(entry.sequence) != true else { continue }
+            dropped += 1
+            oldest = oldest ?? entry
+        }
+        if let oldest, let report = dropReport(index, .messageExpired, dropped) {
+            var page = EntryPage()
+            add(oldest, of: index, to: &page)
+            // The key with the record comes last.
+            expiryReports.add(
+                report, key: page.keys.last ?? [], isShared: oldest.body >= 0, bytes: page.bytes)
         }
         for sequence in expired {
             if let at = queue.index(of: sequence) { removeEntry(index, at, output) }
         }
         queue.findNextExpiry()
-        reportDropped(index, .messageExpired, dropped, output)
         loadPagedEntries(index, output)
+    }
+
+    /// Reads the topics of the messages that this call has removed as expired.
+    func reportExpired(_ output: MachineOutput) {
+        guard expiryReports.hasAdded else { return }
+        lastReadToken += 1
+        let keys = expiryReports.beginRead(lastReadToken)
+        guard !keys.isEmpty else { return completeExpiryRead(lastReadToken, [], output) }
+        output.readDeleted(lastReadToken, keys: keys)
+    }
+
+    func completeExpiryRead(_ token: UInt64, _ values: [[UInt8]?], _ output: MachineOutput) {
+        for report in expiryReports.complete(token, values) {
+            output.sendBuffer.send(.inboxDropped, to: options.home) { report.encode(into: &$0) }
+        }
     }
 
     /// Removes idempotency keys. `moment` is in milliseconds of range time.

@@ -219,7 +219,10 @@ extension InboxMachine {
             makeResident(command.entries, paged, in: queue, of: index, output)
             paged.unpark()
             let isScan = version.parksExpiringMessages && mayPark(index) || wasSweeping
-            if isScan { removeExpiredEntries(index, output) }
+            if isScan {
+                removeExpiredEntries(index, output)
+                reportExpired(output)
+            }
             let goesOn = isSweeping(index)
             if !park(index, isAfterScan: isScan), wasSweeping, !goesOn { pageOut(index) }
             putCounters(index, output)

@@ -54,6 +54,7 @@ package final class InboxMachine: RangeMachine {
     var bodies = BodyTable()
     var packed = PackedQueues()
     var expiryScans = ExpiryScans()
+    var expiryReports = ExpiryReports()
     var streams = RangeStreams()
     var delayedBytes = 0
     /// See `setDateOffset`.
@@ -303,7 +304,9 @@ package final class InboxMachine: RangeMachine {
             CoverageMark.bodyCopiedInSplit.reach()
             return completeCopy(slice, values, output)
         }
-        guard let read = reads.removeValue(forKey: token) else { return }
+        guard let read = reads.removeValue(forKey: token) else {
+            return completeExpiryRead(token, values, output)
+        }
         readBytes -= read.byteCount
         // Serve the waiting records before this one requests its next page.
         if !expiryScans.isIdle { continueScans(after: token, output) }

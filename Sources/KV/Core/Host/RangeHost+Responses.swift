@@ -5,15 +5,12 @@ extension RangeHost {
     /// Executes the effects of one machine call: writes first, then responses. Messages are already
     /// in the send buffer, which is flushed at the end of the turn.
     func processOutput(_ replica: RangeReplica) {
+        if !output.reads.isEmpty { takeReads(replica) }
         if output.writes.count > 0 {
             replica.engine.apply(output.writes)
             replica.emptyEntries = 0
         }
         for response in output.responses { give(response.ticket, response.bytes, replica) }
-        if !output.reads.isEmpty {
-            replica.reads += output.reads
-            activate(replica)
-        }
         output.removeAll()
         replica.nextDue = replica.machine.nextDue
         if !replica.isDueProposed { earliestDue = min(earliestDue, replica.due) }

@@ -5,6 +5,21 @@ import Base
 /// A value is current at the time the machine receives it, not at the time the machine requested
 /// it.
 extension RangeHost {
+    /// Queues the reads of one machine call. Call it before its writes are applied.
+    func takeReads(_ replica: RangeReplica) {
+        for var read in output.reads {
+            if read.deletedValues != nil {
+                read.deletedValues = read.keys.map { key in
+                    guard case .value(let value) = key.withRawSpan({ replica.engine.look($0) })
+                    else { return nil }
+                    return value
+                }
+            }
+            replica.reads.append(read)
+        }
+        activate(replica)
+    }
+
     /// Starts a machine's requested reads. They complete immediately if all values are in memory,
     /// and otherwise when the store responds.
     func startReads(of replica: RangeReplica) {
@@ -16,6 +31,10 @@ extension RangeHost {
             var position = -1
             let values = MachineRead.collect(read.keys, bytesMax: read.bytesMax) { key in
                 position += 1
+                if let known = read.deletedValues {
+                    if known[position] == nil { missing.append(position) }
+                    return known[position]
+                }
                 switch key.withRawSpan({ replica.engine.look($0) }) {
                 case .value(let value): return value
                 case .deleted: break
@@ -43,13 +62,22 @@ extension RangeHost {
             invariant(read.request.bytesMax != .max, "wrong value count: \(values.count)")
             read.values.removeSubrange(read.missing[values.count]...)
         }
-        // The store's values may predate a checkpoint whose layer has been dropped since, so read
-        // again.
-        guard read.checkpoints == metrics.checkpoints else {
+        for (position, value) in zip(read.missing, values) { read.values[position] = value }
+        guard read.request.deletedValues != nil || refresh(&read, replica) else {
             replica.reads.append(read.request)
             return activate(replica)
         }
-        for (position, value) in zip(read.missing, values) { read.values[position] = value }
+        replica.machine.completeRead(read.request.token, values: read.values, output: output)
+        processOutput(replica)
+        // A split may have been waiting for this copy.
+        if replica.hasWork { activate(replica) }
+    }
+
+    /// Makes the values of a read current. Returns false if it must be repeated.
+    private func refresh(_ read: inout OpenRead, _ replica: RangeReplica) -> Bool {
+        // The store's values may predate a checkpoint whose layer has been dropped since, so read
+        // again.
+        guard read.checkpoints == metrics.checkpoints else { return false }
         for position in read.values.indices {
             // Prefer a value that has changed since the read was sent.
             switch read.request.keys[position].withRawSpan({ replica.engine.look($0) }) {
@@ -58,14 +86,7 @@ extension RangeHost {
             case .unknown: break
             }
         }
-        if read.values.contains(where: { $0 == nil }), mayBeCopied(to: replica) {
-            replica.reads.append(read.request)
-            return activate(replica)
-        }
-        replica.machine.completeRead(read.request.token, values: read.values, output: output)
-        processOutput(replica)
-        // A split may have been waiting for this copy.
-        if replica.hasWork { activate(replica) }
+        return !(read.values.contains { $0 == nil } && mayBeCopied(to: replica))
     }
 
     // MARK: Checkpoints

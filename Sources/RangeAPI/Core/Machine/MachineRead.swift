@@ -6,4 +6,7 @@ package struct MachineRead {
     /// The read may end with the value that reaches this size. The machine then gets only the
     /// values of the first keys, and at least one.
     package let bytesMax: Int
+    /// Set by `MachineOutput.readDeleted`. The host fills it with the values that were in memory
+    /// before the writes. The store still has the others.
+    package var deletedValues: [[UInt8]?]?
 }

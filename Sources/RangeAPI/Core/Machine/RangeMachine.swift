@@ -339,6 +339,12 @@ package final class MachineOutput {
         reads.append(MachineRead(token: token, keys: keys, bytesMax: bytesMax))
     }
 
+    /// Requests values that this call deletes. Any of them may arrive as nil, if a checkpoint has
+    /// come between.
+    package func readDeleted(_ token: UInt64, keys: [[UInt8]]) {
+        reads.append(MachineRead(token: token, keys: keys, bytesMax: .max, deletedValues: []))
+    }
+
     /// Empties everything but the outbox, keeping memory.
     @inlinable
     package func removeAll() {
