@@ -21,6 +21,7 @@ struct SimulationTests {
             "inMemory", "fresh", "sessions", "slowQueueLength", "wills", "presence", "flood",
             "fleet",
             "sinks", "sources", "streams", "groups", "definitions", "meters", "handovers",
+            "laterSendWindow", "sharedWindow",
             "frontNodes", "upgrade", "restore", "recovery", "outages", "machines", "comparison",
             "changeMount", "changeRule", "ban", "purgeQueue", "deleteUser", "deleteTenant",
         ], Seed.series(2))
@@ -35,7 +36,7 @@ struct SimulationTests {
         arguments: [
             ("quiet", 95), ("flood", 95), ("wills", 95), ("groups", 95), ("delayed", 90),
             ("sinks", 85), ("order", 80), ("sessions", 50), ("fleet", 40), ("streams", 27),
-            ("direct", 95),
+            ("direct", 95), ("backlogs", 75),
         ])
     func owed(workload: String, percentMin: Int) throws {
         var owed = OwedShares()

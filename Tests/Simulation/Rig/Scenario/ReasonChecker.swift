@@ -103,8 +103,9 @@ final class ReasonChecker {
         case .notAuthorized:
             return workload == .fleet && refusal.kind == .connect
                 && world.isAffected(by: .denyTopic, since: world.now)
+        case .sessionTakenOver: return workload == .backlogs
         case .administrativeAction:
-            return scenario.allowsDataLoss || workload == .wills
+            return scenario.allowsDataLoss || workload == .wills || workload == .backlogs
                 || workload == .sessions && scenario.has(.adminRequests)
         default: return false
         }

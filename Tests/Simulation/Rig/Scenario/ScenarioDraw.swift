@@ -67,6 +67,7 @@ package struct ScenarioDraw {
         draw(.directDeadline, [2, 5, 25, 25, 400], percent: 65)
         if !scenario.has(.directDeadline) { draw(.directDelivery, [1], percent: 70) }
         if scenario.workloads.contains(.direct) { draw(.gatewayWindow, [4, 10, 20], percent: 60) }
+        if scenario.has(.sharedGroups) { draw(.sharedWindow, [2, 8], percent: 50) }
         if mayHaveTraits { scenario.drawTraits() }
         scenario.faults.sort { $0.start < $1.start }
     }
@@ -143,7 +144,7 @@ package struct ScenarioDraw {
         if scenario[.nodes] > 1 { draw(.frontNodes, [1], percent: 15) }
         scenario[.loadMilliseconds] = 3_000
         drawLimits()
-        drawWorkloads(1, of: [.handovers])
+        drawWorkloads(2, of: [.handovers, .backlogs])
         drawActions()
         if random.chance(percent: 60) { drawFaults(2 + random.below(4)) }
     }

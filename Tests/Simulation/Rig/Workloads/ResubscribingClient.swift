@@ -157,10 +157,7 @@ final class ResubscribingClient: Workload {
             message.qos = .atLeastOnce
             message.payload = Array("last \(client.clientID)".utf8)
             let request = NodeRequest.publish(AdminPublish(tenant: tenant, message: message))
-            world.retry("the last publish") {
-                [.published(.delivered), .published(.noMatchingSubscribers)].contains(
-                    world.ask(request))
-            }
+            world.retry("the last publish") { world.ask(request)?.isPublished == true }
         }
         world.wait(200)
     }

@@ -108,21 +108,44 @@ struct GroupJournal: Sendable {
     /// member's SUBACK.
     ///
     /// A QoS 2 message may be discarded with a member's session [MQTT-4.8.2-5], so it is owed only
-    /// if, from the server's view, no session ended later. A message that a transient member has
-    /// not acknowledged may be lost with that member's node.
+    /// if, from the server's view, no session ended later. But each session takes at most its
+    /// window with it. A message that a transient member has not acknowledged may be lost with that
+    /// member's node.
     func checkLosses(
         _ messages: [SentMessage], _ members: [SimulatedActor], _ journal: inout Journal
     ) {
         let lastEnd = zip(unsettled, members).filter { !$0.1.isStored }.map(\.0).max() ?? 0
+        var discarded: [SentMessage] = []
         for message in messages {
+            let hasArrived = copies[message.payload] != nil
             let isExcused =
-                message.step <= since ?? .max
-                || message.qos == .exactlyOnce && message.step <= lastEnd
-                || journal.mayEndWithNode(message)
+                message.step <= since ?? .max || journal.mayEndWithNode(message)
                 || members.contains { $0.mayHaveHeld(message.step) }
+            let mayBeInWindow = message.qos == .exactlyOnce && message.step <= lastEnd
+            if mayBeInWindow, !isExcused, !hasArrived { discarded.append(message) }
             journal.expectDelivery(
-                copies[message.payload] != nil, isExcused: isExcused,
+                hasArrived, isExcused: isExcused || mayBeInWindow,
                 "\(filter): no member received \(message.payload), sent at \(message.step)")
+        }
+        if !journal.allowsDataLoss { checkWindows(discarded, members, &journal) }
+    }
+
+    /// Checks that the connections that ended after each lost message had room for it and for all
+    /// later ones.
+    private func checkWindows(
+        _ lost: [SentMessage], _ members: [SimulatedActor], _ journal: inout Journal
+    ) {
+        for (later, message) in lost.sorted(by: { $0.step > $1.step }).enumerated() {
+            var room = 0
+            for (number, member) in members.enumerated() where !member.isStored {
+                // The server may notice the last earlier end only after the message.
+                let count = ends[number].values.count { $0 >= message.step } + 1
+                room += count * Int(member.receiveMaximum)
+            }
+            guard later >= room else { continue }
+            return journal.fail(
+                "\(filter): \(later + 1) QoS 2 messages since \(message.payload) are lost, "
+                    + "but the windows of the ended sessions hold \(room)")
         }
     }
 }

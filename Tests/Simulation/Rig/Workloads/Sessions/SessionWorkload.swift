@@ -57,7 +57,12 @@ final class SessionWorkload: Workload {
             SimulatedGroup(rig, $0, members: 2, isSteadyStored: !$0.contains("/b/"))
         }
         actors += groups.flatMap(\.members)
-        for member in groups.flatMap({ $0.members.dropLast() }) { member.client.user = "member" }
+        for member in groups.flatMap({ $0.members.dropLast() }) {
+            member.client.user = "member"
+            if scenario.has(.sharedWindow) {
+                member.receiveMaximum = UInt16(scenario[.sharedWindow])
+            }
+        }
         guard scenario.has(.slowQueueLength) else { return }
         add("slow-stored", .subscriber("t/#"), isStored: true, isLeftAlone: true)
         add("slow-clean", .subscriber("t/#"), isStored: false, isLeftAlone: true)
