@@ -56,6 +56,26 @@ struct HandOverTests {
         #expect(dropped(host) == (isConnected ? 3 : 2))
     }
 
+    @Test("a connected member takes only its window of QoS 2 messages with it")
+    mutating func window() throws {
+        member.disconnect(host)
+        try member.connect(host, sendWindow: 2)
+        for number in 1...5 { host.insert("\(number)", to: [member.receiver(qos: 2, ids: [mark])]) }
+        host.apply(.terminate(TerminateCommand(session: member.session, publishesWill: false)))
+        #expect(handOver(host) == ["3", "4", "5"])
+        #expect(dropped(host) == 2)
+    }
+
+    @Test("a clean start that overtakes the detach drops only what was pushed")
+    mutating func cleanTakeover() throws {
+        for number in 1...3 { host.insert("\(number)", to: [member.receiver(qos: 2, ids: [mark])]) }
+        member.credit(host, messages: 1)
+        member.release(host)
+        member.token += 1
+        try member.connect(host, cleanStart: true)
+        #expect(handOver(host) == ["2", "3"])
+    }
+
     @Test("another leader continues a hand-over, and then deletes the rows", arguments: [0, 1])
     func continues(way: Int) throws {
         member.disconnect(host)

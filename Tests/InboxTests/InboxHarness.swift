@@ -259,19 +259,18 @@ struct TestClient {
     mutating func connect(
         _ host: InboxHarness, cleanStart: Bool = false, expiry: UInt32 = 3600,
         limits: QueueLimits = QueueLimits(messagesMax: 100, bytesMax: 0, policy: .dropNewest),
-        will: StoredWill? = nil
+        will: StoredWill? = nil, sendWindow: UInt16 = .max
     ) throws {
         let ticket = host.ask(claim())
         let response = try #require(host.responses[ticket].flatMap { ClaimResponse.decode($0) })
         #expect(response.status == .ok)
         epoch = response.ownerEpoch
-        let result = host.apply(
-            .attach(
-                AttachCommand(
-                    session: session, principal: Array("user".utf8), ownerEpoch: epoch,
-                    address: address, connectionToken: token, cleanStart: cleanStart,
-                    expirySeconds: expiry, limits: limits, sentThrough: response.sentThrough,
-                    will: will)))
+        var command = AttachCommand(
+            session: session, principal: Array("user".utf8), ownerEpoch: epoch, address: address,
+            connectionToken: token, cleanStart: cleanStart, expirySeconds: expiry, limits: limits,
+            sentThrough: response.sentThrough, will: will)
+        command.sendWindow = sendWindow
+        let result = host.apply(.attach(command))
         attached = try #require(AttachResult.decode(result))
         incarnation = attached.incarnation
     }

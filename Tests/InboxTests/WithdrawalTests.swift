@@ -18,7 +18,9 @@ struct WithdrawalTests {
     }
 
     /// Message N has the topic t/D/N, where D is its last digit.
-    private func insert(_ numbers: Range<Int>, to clients: [TestClient], size: Int = 0) {
+    private func insert(
+        _ numbers: Range<Int>, to clients: [TestClient], size: Int = 0, qos: UInt8 = 1
+    ) {
         let fields = MessageRecordFields(
             qos: .atLeastOnce, retain: false, expirySeconds: nil, publishedAt: now,
             publisherHash: 1)
@@ -34,7 +36,7 @@ struct WithdrawalTests {
                 topic: topic.span.bytes, properties: none.span.bytes, payload: payload.span.bytes)
             return InsertCommand.Message(
                 record: writer.array, expirySeconds: nil, terms: InsertTerms(limits: limits),
-                receivers: clients.map { $0.receiver() })
+                receivers: clients.map { $0.receiver(qos: qos) })
         }
         for start in stride(from: 0, to: messages.count, by: 500) {
             let batch = Array(messages.dropFirst(start).prefix(500))
@@ -124,6 +126,23 @@ struct WithdrawalTests {
         #expect(try page.removed(by: remove(page)).messages == count / 10)
         #expect(try page.removed(by: remove(page)).messages == 0)
         #expect(try drain(client) == (0..<count).filter { $0 % 10 != 9 })
+    }
+
+    @Test("a connected client keeps one window of QoS 2 messages, also if that has moved since")
+    func window() throws {
+        var client = TestClient("anna")
+        try client.connect(pair.leader, limits: limits, sendWindow: 2)
+        pair.follower = pair.leader.rebuilt()
+        insert(0..<6, to: [client], qos: 2)
+        let page = try search(query("#"))
+        let item = AcknowledgeCommand.Item(
+            clientID: client.clientID, ownerEpoch: client.epoch,
+            entries: [.init(sequence: 1, kind: .acknowledged)])
+        pair.apply(.acknowledge(AcknowledgeCommand(tenant: InboxHarness.tenant, items: [item])))
+        let counts = page.removed(by: try remove(page))
+        #expect((counts.messages, counts.inFlight) == (3, 2))
+        pair.disconnect(client)
+        #expect(try drain(client) == [1, 2])
     }
 
     @Test("a message stays if its client may have been sent it, also since the search")

@@ -125,7 +125,7 @@ package struct InboxRowReader {
     private mutating func readMeta(
         _ name: SessionName, _ bucket: UInt16, _ value: inout FieldReader
     ) -> Row? {
-        guard let kind = Session.Kind(rawValue: value.u8()) else { return nil }
+        guard let kind = Session.Kind(stored: value.u8()) else { return nil }
         let (flags, incarnation) = (value.u8(), value.u64())
         // The owner epoch, the principal, and the expiry interval and time.
         _ = (value.u64(), value.slice16(), value.u32(), value.u64())

@@ -29,6 +29,9 @@ package struct AttachCommand: Equatable, Sendable, WireRecord {
     /// A `StoredLogin`, with which the leader applies access rules to the queue. Empty if it is
     /// not known, as before `ClusterVersion.definitions`.
     package var login: [UInt8] = []
+    /// The most QoS 1 and 2 messages that the connection has in flight. Set from
+    /// `ClusterVersion.boundsSentByWindow`.
+    package var sendWindow = UInt16.max
 
     package init(
         session: SessionName, principal: [UInt8], ownerEpoch: OwnerEpoch, address: WorkerAddress,
@@ -70,6 +73,7 @@ package struct AttachCommand: Equatable, Sendable, WireRecord {
         wire.field(&sentThrough)
         wire.field(&will, flags[2])
         if wire.has(flags[16], if: !login.isEmpty) { wire.bytes32(&login) }
+        if wire.has(flags[32], if: sendWindow < .max) { wire.field(&sendWindow) }
     }
 }
 
@@ -81,6 +85,8 @@ package struct LimitsCommand: Equatable, Sendable, WireRecord {
     package var limits: QueueLimits
     /// Replaces `AttachCommand.login`, unless it is empty.
     package var login: [UInt8] = []
+    /// Raises `AttachCommand.sendWindow`, unless it is 0.
+    package var sendWindow: UInt16 = 0
 
     package init(session: SessionName, ownerEpoch: OwnerEpoch, limits: QueueLimits) {
         self.session = session
@@ -94,7 +100,9 @@ package struct LimitsCommand: Equatable, Sendable, WireRecord {
         wire.field(&session)
         wire.field(&ownerEpoch)
         wire.field(&limits)
-        if wire.continues(if: !login.isEmpty) { wire.bytes32(&login) }
+        guard wire.continues(if: !login.isEmpty || sendWindow > 0) else { return }
+        wire.bytes32(&login)
+        if wire.continues(if: sendWindow > 0) { wire.field(&sendWindow) }
     }
 }
 

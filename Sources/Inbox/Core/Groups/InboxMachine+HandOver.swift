@@ -32,7 +32,7 @@ extension InboxMachine {
 
     /// Returns false if the queue has no message for a group. Otherwise removes it from memory.
     /// Call it while the session has its subscriptions. The caller stores the counters.
-    func beginHandOver(_ index: Int32, _ output: MachineOutput) -> Bool {
+    func beginHandOver(_ index: Int32, sentThrough: UInt64, _ output: MachineOutput) -> Bool {
         let session = sessions[index]
         let remembered = session.pointee.extras?.formerGroups ?? []
         if !remembered.isEmpty { setFormerGroups([], of: index, output) }
@@ -57,8 +57,6 @@ extension InboxMachine {
         let queued = backlog(index)
         _ = removeQueue(index, keepsRows: true, output)
         discardRows(oldest..<end, of: index)
-        // Only a detach tells what the connection has sent.
-        let sentThrough = session.pointee.isConnected ? end - 1 : session.pointee.sentThrough
         var handOver = HandOver(
             sequences: (earlier?.sequences.lowerBound ?? oldest)..<end, sentThrough: sentThrough,
             groups: groups)

@@ -403,7 +403,7 @@ extension QueueCapacity {
 
 extension SessionQueue {
     /// The number of QoS 1 and 2 messages. Like the next two, it leaves out the `DeniedEntries`.
-    fileprivate var reliableMessages: UInt64 {
+    var reliableMessages: UInt64 {
         UInt64(messages &- qos0Messages &- denied.reliableMessages)
     }
     fileprivate var countedQoS0Messages: UInt64 { UInt64(qos0Messages &- denied.qos0Messages) }

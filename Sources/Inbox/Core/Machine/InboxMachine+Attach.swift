@@ -7,9 +7,9 @@ extension InboxMachine {
     func attach(_ command: AttachCommand, _ position: ApplyPosition, _ output: MachineOutput) {
         let role = QueueRole(command.session.clientID)
         let isConnector = position.version.hasConnectors && role.acceptsConnectorAttach
-        guard role.isClient || isConnector else {
-            return output.result.append(status: .malformed)
-        }
+        guard role.isClient || isConnector,
+            command.sendWindow == .max || position.version.boundsSentByWindow
+        else { return output.result.append(status: .malformed) }
         var index = find(command.session)
         if index >= 0, command.ownerEpoch.rawValue < sessions[index].pointee.ownerEpoch {
             return output.result.append(status: .staleOwner)
@@ -41,7 +41,9 @@ extension InboxMachine {
                 output)
             if isStored, command.cleanStart {
                 result.discardedSubscriptions = sessions[index].pointee.subscriptionCount
-                endSession(index, position, output)
+                // The claim has waited for the old connection to close, but not for its detach.
+                let claimed = position.version.boundsSentByWindow ? command.sentThrough : .max
+                endSession(index, position, output, pushedThrough: claimed)
             }
             result.hasEarlierWill =
                 position.version.holdsPublishesBehindWills
@@ -104,7 +106,8 @@ extension InboxMachine {
         setAttached(
             index,
             SessionConnection(
-                address: command.address, token: command.connectionToken, epoch: position.epoch))
+                address: command.address, token: command.connectionToken, epoch: position.epoch,
+                sendWindow: command.sendWindow))
         recordSent(index, through: command.sentThrough)
         if let will = command.will { putWill(index, will, output) }
         putMeta(index, output)
@@ -117,8 +120,16 @@ extension InboxMachine {
     }
 
     func changeLimits(_ command: LimitsCommand, _ output: MachineOutput) {
+        guard command.sendWindow == 0 || version.boundsSentByWindow else {
+            return output.result.append(status: .malformed)
+        }
         guard let index = owned(command.session, command.ownerEpoch, output) else { return }
         sessions[index].pointee.limits = command.limits
+        if command.sendWindow > 0, sessions[index].pointee.isConnected {
+            connections[pointer: sessions[index].pointee.connection].pointee
+                .widenWindow(to: command.sendWindow)
+            pump(index, output)
+        }
         if !command.login.isEmpty { sessions[index].pointee.bytes.setLogin(command.login) }
         putMeta(index, output)
         output.result.append(status: .ok)
@@ -130,15 +141,6 @@ extension InboxMachine {
         max(
             sessions[index].pointee.incarnation + 1,
             BodyID.stamp(time, position))
-    }
-
-    /// Records that entries up to `sequence` may have been sent to the client; see
-    /// `SessionQueue.keep`.
-    func recordSent(_ index: Int32, through sequence: UInt64) {
-        let session = sessions[index]
-        session.pointee.sentThrough = max(
-            session.pointee.sentThrough, min(sequence, session.pointee.nextSequence - 1))
-        session.pointee.queue?.keep(through: session.pointee.sentThrough)
     }
 
     private func describe(_ index: Int32, _ result: inout AttachResult) {
@@ -236,16 +238,17 @@ extension InboxMachine {
     ///
     /// The record remains as a residue, because the outbox, intents and idempotency keys outlive
     /// the session. The caller must store or remove the record. The will is published unless it is
-    /// postponed.
+    /// postponed. `pushedThrough` is that of a claim, if the session ends for one.
     func endSession(
         _ index: Int32, _ position: ApplyPosition, _ output: MachineOutput,
-        _ reason: InboxDropReason = .sessionEnded
+        _ reason: InboxDropReason = .sessionEnded, pushedThrough: UInt64 = .max
     ) {
+        let sent = max(sessions[index].pointee.sentThrough, min(sentThrough(index), pushedThrough))
         if sessions[index].pointee.bytes.will?.isPostponed == false {
             publishWill(index, position, output)
         }
         leaveFormerGroups(index, output)
-        let handsOver = beginHandOver(index, output)
+        let handsOver = beginHandOver(index, sentThrough: sent, output)
         removeAllSubscriptions(index, output)
         removeReplays(index, output)
         setUnfinished([], of: index, output)

@@ -132,9 +132,7 @@ extension InboxMachine {
         if position.version.storesWillContext {
             session.pointee.bytes.will?.cause = .nodeLost(connection.epoch, at: fence.time)
         }
-        // It is unknown which entries were sent, so assume that all of them were.
-        _ = disconnect(
-            index, .connectionLost, sentThrough: session.pointee.nextSequence - 1, position, output)
+        _ = disconnect(index, .connectionLost, sentThrough: sentThrough(index), position, output)
         return true
     }
 

@@ -98,7 +98,7 @@ extension InboxMachine {
             let mark = SessionExtras.IdempotencyMark(
                 key: [UInt8](suffix.slice(suffix.remaining)), sequence: row.u64(),
                 expiresAt: row.u64(), fingerprint: row.remaining > 0 ? row.u64() : 0,
-                isQueueFull: row.remaining > 0 && row.flag())
+                outcome: KeyedPublishState(stored: row.remaining > 0 ? row.u8() : 0))
             let at = extras.idempotency.firstIndex {
                 ($0.expiresAt, $0.sequence) > (mark.expiresAt, mark.sequence)
             }
@@ -115,7 +115,8 @@ extension InboxMachine {
 
     private func loadMeta(_ index: Int32, _ row: inout FieldReader) {
         let session = sessions[index]
-        guard let kind = Session.Kind(rawValue: row.u8()) else { return row.fail() }
+        let first = row.u8()
+        guard let kind = Session.Kind(stored: first) else { return row.fail() }
         let flags = row.u8()
         sessions.setIncarnation(index, row.u64())
         session.pointee.ownerEpoch = row.u64()
@@ -132,7 +133,8 @@ extension InboxMachine {
             setAttached(
                 index,
                 SessionConnection(
-                    address: row.address(), token: row.u64(), epoch: LivenessEpoch(row.u64())))
+                    address: row.address(), token: row.u64(), epoch: LivenessEpoch(row.u64()),
+                    sendWindow: first & Session.Kind.hasSendWindow == 0 ? .max : row.u16()))
         }
         if flags & 16 != 0 { session.pointee.bytes.setLogin(row.bytes16()) }
         if flags & 2 != 0 {

@@ -106,7 +106,7 @@ extension InboxMachine {
             if isLeavingGroups(record) { result.hasRecord = true }
             result.incarnation = session.pointee.incarnation
             result.expirySeconds = session.pointee.expirySeconds
-            result.sentThrough = sentThrough(record)
+            result.sentThrough = pushedThrough(record)
             // Until a session can move, its next attach must repeat the prefix of its filters.
             if !version.movesMountPoints, result.hasStoredSession,
                 session.pointee.bytes.principal.elementsEqual(owners.principal(owner))
@@ -115,16 +115,6 @@ extension InboxMachine {
             }
         }
         output.respond(ticket) { result.encode(into: &$0) }
-    }
-
-    /// Returns the highest sequence number that may have been sent to the client. If the connection
-    /// has detached, the replicated value is used. If it has not, this leader's push position is
-    /// used. If this leader has no push position, every entry may have been sent.
-    func sentThrough(_ record: Int32) -> UInt64 {
-        let session = sessions[record]
-        guard session.pointee.isConnected else { return session.pointee.sentThrough }
-        guard let pusher = pusher(of: record) else { return session.pointee.nextSequence - 1 }
-        return max(session.pointee.sentThrough, pusher.pointee.nextSequence - 1)
     }
 
     private func wait(

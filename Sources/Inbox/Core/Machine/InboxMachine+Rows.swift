@@ -59,6 +59,7 @@ extension InboxMachine {
         beginKey(index, .meta)
         beginValue()
         let will = session.pointee.bytes.will
+        let kindAt = value.count
         value.append(session.pointee.kind.rawValue)
         let login = session.pointee.bytes.login
         let loginFlag: UInt8 = login.isEmpty ? 0 : 16
@@ -79,6 +80,12 @@ extension InboxMachine {
             value.append(address: connection.address)
             value.append(bigEndian: connection.token)
             value.append(bigEndian: connection.epoch.rawValue)
+            if connection.sendWindow < .max {
+                value.patch(
+                    bigEndian: session.pointee.kind.rawValue | Session.Kind.hasSendWindow,
+                    at: kindAt)
+                value.append(bigEndian: connection.sendWindow)
+            }
         }
         if !login.isEmpty { value.append(bytes16: login) }
         if let will {
@@ -294,17 +301,22 @@ extension InboxMachine {
     func reportDropped(
         _ index: Int32, _ reason: InboxDropReason, _ count: Int, _ output: MachineOutput
     ) {
+        guard let report = dropReport(index, reason, count) else { return }
+        output.sendBuffer.send(.inboxDropped, to: options.home) { report.encode(into: &$0) }
+    }
+
+    /// Nil if this replica has nothing to report.
+    @inline(__always)
+    func dropReport(_ index: Int32, _ reason: InboxDropReason, _ count: Int)
+        -> InboxDroppedMessage?
+    {
         // The next leader applies entries of earlier terms before it leads, and reports nothing.
         let isLateDrop = isOwnEntry && count > 0 && reason != .nodeLost
-        guard count > 0 || reason.endsSession, leaderTerm != nil || isLateDrop else { return }
-        let name = name(index)
-        output.sendBuffer.send(.inboxDropped, to: options.home) { writer in
-            writer.append(InboxLimits.formatVersion)
-            name.encode(into: &writer)
-            writer.append(reason.rawValue)
-            writer.append(bigEndian: UInt32(clamping: count))
-            writer.append(lengthPrefixed16: [UInt8](sessions[index].pointee.bytes.principal))
-            if reason == .nodeLost { writer.append(bigEndian: sessions[index].pointee.ownerEpoch) }
-        }
+        guard count > 0 || reason.endsSession, leaderTerm != nil || isLateDrop else { return nil }
+        let session = sessions[index]
+        return InboxDroppedMessage(
+            session: name(index), reason: reason, count: UInt32(clamping: count),
+            principal: [UInt8](session.pointee.bytes.principal),
+            ownerEpoch: reason == .nodeLost ? OwnerEpoch(session.pointee.ownerEpoch) : nil)
     }
 }

@@ -21,8 +21,12 @@ struct SessionConnection {
     var epoch: LivenessEpoch
     var address: WorkerAddress
     var push = PushState.off
-    /// The low bits of the token of that read.
-    private var readToken: UInt32 = 0
+    /// The low 24 bits of the token of that read.
+    private var readTokenHigh: UInt8 = 0
+    private var readTokenLow: UInt16 = 0
+    /// The largest send window that the connection has had, or `UInt16.max` if that is not known.
+    /// It is replicated; see `InboxMachine+Sent`.
+    private(set) var sendWindow: UInt16
     /// Every entry before this sequence number has been pushed or removed.
     var nextSequence: UInt64 = 0
     /// The credit granted since the last restart of pushing, and how much of it has been used.
@@ -31,11 +35,15 @@ struct SessionConnection {
     private var messagesPushed: UInt64 = 0
     private var bytesPushed: UInt64 = 0
 
-    init(address: WorkerAddress, token: UInt64, epoch: LivenessEpoch) {
+    init(address: WorkerAddress, token: UInt64, epoch: LivenessEpoch, sendWindow: UInt16) {
         self.address = address
         self.token = token
         self.epoch = epoch
+        self.sendWindow = sendWindow
     }
+
+    /// The window never shrinks, because the messages of the wider one may still be in flight.
+    mutating func widenWindow(to window: UInt16) { sendWindow = max(sendWindow, window) }
 
     var hasCredit: Bool { messagesPushed < messagesTotal && bytesPushed < bytesTotal }
     var messageCredit: UInt64 { messagesTotal - min(messagesPushed, messagesTotal) }
@@ -44,7 +52,8 @@ struct SessionConnection {
     /// Returns false if the credit continues one that this leader does not have.
     mutating func grant(_ credit: CreditMessage) -> Bool {
         if credit.restarts {
-            self = SessionConnection(address: address, token: token, epoch: epoch)
+            self = SessionConnection(
+                address: address, token: token, epoch: epoch, sendWindow: sendWindow)
             push = .ready
             nextSequence = credit.cursor &+ 1
         }
@@ -62,12 +71,15 @@ struct SessionConnection {
 
     mutating func beginRead(_ token: UInt64) {
         push = .reading
-        readToken = UInt32(truncatingIfNeeded: token)
+        readTokenHigh = UInt8(truncatingIfNeeded: token >> 16)
+        readTokenLow = UInt16(truncatingIfNeeded: token)
     }
 
     /// Returns false if the connection no longer waits for this read.
     mutating func endRead(_ token: UInt64) -> Bool {
-        guard push == .reading, readToken == UInt32(truncatingIfNeeded: token) else { return false }
+        guard push == .reading, readTokenLow == UInt16(truncatingIfNeeded: token),
+            readTokenHigh == UInt8(truncatingIfNeeded: token >> 16)
+        else { return false }
         push = .ready
         return true
     }

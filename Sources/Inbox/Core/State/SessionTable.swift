@@ -19,6 +19,11 @@ struct Session: ~Copyable {
         case willOnly = 2
         /// The inbox of a shared group.
         case group = 3
+
+        /// A flag beside the kind in a meta row: the connection's send window is stored.
+        static var hasSendWindow: UInt8 { 128 }
+
+        init?(stored byte: UInt8) { self.init(rawValue: byte & ~Self.hasSendWindow) }
     }
 
     var bytes: SessionBytes

@@ -73,14 +73,11 @@ extension InboxMachine {
         var part = WithdrawalSearch.Part()
         part.queue = .init(
             clientID: position.clientID, state: state(of: index), isCounted: position.isCounted)
-        part.unsentFrom = sentThrough(index) + 1
-        part.unsentQoS2From = part.unsentFrom
+        part.unsentFrom = pushedThrough(index) + 1
+        // The leader may push more before the command applies, and a QoS 2 exchange that has begun
+        // must end.
+        part.unsentQoS2From = max(part.unsentFrom, sentThrough(index) + 1)
         part.setAside = unsentSetAside(index)
-        // The leader may push what is in memory before the command applies, and a QoS 2 exchange
-        // that has begun must end.
-        if sessions[index].pointee.isConnected {
-            part.unsentQoS2From = max(part.unsentFrom, queue.paged?.first ?? .max)
-        }
         search.begin(part)
         let resident = queue.entries[queue.firstIndex(atOrAfter: position.sequence)...]
         if let rest = add(resident, of: index, to: &search) { return rest }
@@ -133,6 +130,13 @@ extension InboxMachine {
             else {
                 result.isStale = true
                 continue
+            }
+            if version.boundsSentByWindow, sessions[index].pointee.isConnected {
+                // Acknowledgements may have moved the window since the search.
+                let (sent, setAside) = (sentThrough(index), unsentSetAside(index))
+                wanted.entries.removeAll {
+                    $0.flags & 3 == 2 && $0.sequence <= sent && !setAside.contains($0.sequence)
+                }
             }
             wanted.entries = remove(wanted.entries, from: queue, of: index, output)
             guard !wanted.entries.isEmpty else { continue }

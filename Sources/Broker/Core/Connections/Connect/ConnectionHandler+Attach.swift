@@ -37,6 +37,10 @@ extension ConnectionHandler {
         // A session that is resumed without an expiry interval needs its prefix too.
         if command.expirySeconds > 0 || claim.hasStoredSession && !command.cleanStart {
             command.login = login(after: claim, session)
+            let window = session.pointee.windows.receiveMaximum
+            if window < .max, services.sendBuffer.versions.active.boundsSentByWindow {
+                command.sendWindow = window
+            }
         }
         if command.expirySeconds > 0 {
             command.isNewRefused = !cold.reservation.reserve(

@@ -77,23 +77,28 @@ extension ConnectionHandler {
                 .disconnect(.kicked(kicker: "tenant settings")))
             return true
         }
-        guard applyQueueLimits(session) else { return false }
+        let window = groupHandler.sendWindow(of: session)
+        guard applyQueueLimits(session, window: window) else { return false }
         refreshMeters(session)
-        session.pointee.windows.receiveMaximum = groupHandler.sendWindow(of: session)
+        session.pointee.windows.receiveMaximum = window
         session.pointee.setPacing(windowMin: tenant.pointee.settings.sendWindowMin)
         return true
     }
 
-    /// Sends the new queue limits of a persistent session to its inbox.
-    private func applyQueueLimits(_ session: SessionHandle) -> Bool {
+    /// Sends the new queue limits of a persistent session to its inbox, and a wider send window.
+    private func applyQueueLimits(_ session: SessionHandle, window: UInt16) -> Bool {
         guard let stored = session.pointee.stored, session.pointee.windows.isStored else {
             return true
         }
         let limits = services.tenants.queuePolicy(session.pointee.tenant).storedLimits
-        if limits == stored.limits, !services.sweep.renewsLogins { return true }
+        let widens =
+            window > session.pointee.windows.receiveMaximum
+            && services.sendBuffer.versions.active.boundsSentByWindow
+        if limits == stored.limits, !widens, !services.sweep.renewsLogins { return true }
         let name = services.sessionName(session)
         var command = LimitsCommand(
             session: name, ownerEpoch: session.pointee.ownerEpoch, limits: limits)
+        if widens { command.sendWindow = window }
         if services.sweep.renewsLogins, !stored.hasOtherMountPoint {
             command.login = accessChecker.sessionLogin(session)
         }

@@ -1,0 +1,59 @@
+import Base
+
+/// Decides which entries of a session's queue may have been sent to its client.
+///
+/// Only a detach tells what a connection has sent. Without one, its send window gives a bound:
+/// ```
+///   window 2:   QoS 1 | QoS 2 | PUBREC | QoS 1 | QoS 2 | QoS 1 | QoS 2 | QoS 1
+///               <--------------- may have been sent ---------->
+/// ```
+/// The leader pushes nothing beyond that bound, so it holds whatever the connection does, and it
+/// never falls. QoS 1 entries do not count, because their acknowledgements may still be on the way.
+extension InboxMachine {
+    /// The highest sequence that may have been sent, according to the replicated state.
+    func sentThrough(_ index: Int32) -> UInt64 {
+        let session = sessions[index]
+        guard session.pointee.isConnected else { return session.pointee.sentThrough }
+        var end = session.pointee.nextSequence
+        // An entry is pushed only from memory, and no connected session pages one out.
+        if version.boundsSentByWindow, let paged = session.pointee.queue?.paged {
+            end = paged.first
+        }
+        return max(session.pointee.sentThrough, pushLimit(index, before: end) - 1)
+    }
+
+    /// The same for a query, which may use what only the leader knows: its push position.
+    func pushedThrough(_ index: Int32) -> UInt64 {
+        guard let pusher = pusher(of: index) else { return sentThrough(index) }
+        return max(sessions[index].pointee.sentThrough, pusher.pointee.nextSequence - 1)
+    }
+
+    /// The first entry that the window of a connected session holds back, or else `end`.
+    @inline(never)
+    func pushLimit(_ index: Int32, before end: UInt64) -> UInt64 {
+        let session = sessions[index]
+        let window = connections[pointer: session.pointee.connection].pointee.sendWindow
+        guard window < .max, let queue = session.pointee.queue, queue.reliableMessages > window
+        else { return end }
+        var room = window
+        for entry in queue.entries[queue.head...] {
+            guard entry.sequence < end else { break }
+            // A connection may pass a denied entry without removing it.
+            guard entry.qos == 2, !entry.isRemoved, !entry.isReleased, !entry.isDenied else {
+                continue
+            }
+            guard room > 0 else { return entry.sequence }
+            room -= 1
+        }
+        return end
+    }
+
+    /// Records that entries up to `sequence` may have been sent to the client; see
+    /// `SessionQueue.keep`.
+    func recordSent(_ index: Int32, through sequence: UInt64) {
+        let session = sessions[index]
+        session.pointee.sentThrough = max(
+            session.pointee.sentThrough, min(sequence, session.pointee.nextSequence - 1))
+        session.pointee.queue?.keep(through: session.pointee.sentThrough)
+    }
+}
