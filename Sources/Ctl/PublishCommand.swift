@@ -47,6 +47,8 @@ struct PublishCommand: CtlSubcommand {
         let response = json.view(PublishOutcomeBody.self)
         let texts = [
             "noMatchingSubscribers": "Published; nobody subscribes to the topic.",
+            "dropped":
+                "Published, but dropped for every subscriber; apus ctl why gives the reason.",
             "duplicate": "The message was published before.",
         ]
         return CtlReport(

@@ -288,7 +288,7 @@ struct QueueTests {
         var anna = TestClient("anna")
         try anna.connect(host)
         anna.disconnect(host)
-        #expect(host.insert("lost", to: [anna.receiver(qos: 0)]) == [.qos0NotQueued])
+        #expect(host.insert("lost", to: [anna.receiver(qos: 0)]) == [.qos0Offline])
         #expect(host.takeDrops().map(\.reason) == [.qos0Offline])
         try anna.connect(host)
         #expect(host.insert("early", to: [anna.receiver(qos: 0)]) == [.qos0NotQueued])

@@ -80,7 +80,7 @@ struct SearchTests {
                 KeyedPublishState.decode($0)
             }
         }
-        for key in 1...3 as ClosedRange<UInt8> {
+        for key in 1...4 as ClosedRange<UInt8> {
             #expect(publish(host, key: key, fingerprint: 7) == .ok)
         }
         for sequence in 1...2 as ClosedRange<UInt64> {
@@ -90,9 +90,13 @@ struct SearchTests {
                     OutboxDoneCommand(tenant: api.tenant, items: [item], isQueueFull: sequence == 2)
                 ))
         }
+        var done = OutboxDoneCommand(
+            tenant: api.tenant, items: [.init(clientID: api.clientID, sequences: [4])])
+        done.outcome = .dropped
+        host.apply(.outboxDone(done))
         for replica in [host, host.rebuilt(isLeader: true)] {
-            #expect(
-                (1...4).map { state(replica, key: $0) } == [.complete, .queueFull, .pending, nil])
+            let states = (1...5).map { state(replica, key: $0) }
+            #expect(states == [.complete, .queueFull, .pending, .dropped, nil])
             #expect(publish(replica, key: 1, fingerprint: 7) == .duplicate)
             #expect(publish(replica, key: 1, fingerprint: 8) == .keyReused)
         }

@@ -20,7 +20,7 @@ extension AdminPublish {
         guard let topic = body.topic else { throw .missing("topic") }
         var message = AdminMessage(topic: Array(topic.utf8))
         guard (1...0xFFFF).contains(message.topic.count) else { throw Problem(.topicInvalid) }
-        message.publisher = Array("$api".utf8)
+        message.publisher = AdminMessage.apiPublisher
         message.qos =
             try body.qos == nil ? Self.defaultQoS(in: tenant, request) : body.qos.checkedQoS()
         message.retain = body.retain ?? false

@@ -98,6 +98,13 @@ package enum BatchEndpoint {
         }
     }
 
+    /// The responses for a complete fan-out.
+    private static let keyedOutcomes: [AdminKeyedOutcome: String] = [
+        .delivered: PublishEndpoint.Outcome.delivered.rawValue,
+        .noMatchingSubscribers: PublishEndpoint.Outcome.noMatchingSubscribers.rawValue,
+        .dropped: PublishEndpoint.Outcome.dropped.rawValue, .complete: "accepted",
+    ]
+
     /// Stores the message with its key, and waits until the fan-out is complete.
     static func publishOnce(
         _ publish: AdminPublish, key: [UInt8], _ client: AdminClient
@@ -121,8 +128,8 @@ package enum BatchEndpoint {
             let state = await client.result(worker: worker) {
                 $0.publishState(publish.tenant, key: key, $1)
             }
-            if state == .success(.complete) {
-                return stored == .keyed(.stored) ? "accepted" : "duplicate"
+            if case .success(let state) = state, let outcome = keyedOutcomes[state] {
+                return stored == .keyed(.stored) ? outcome : "duplicate"
             }
             if state == .success(.queueFull) {
                 throw Problem(ReasonCode.quotaExceeded, isRetained: false)
@@ -151,10 +158,9 @@ extension BatchBody {
 }
 
 extension PublishResult {
-    fileprivate init(_ result: Result<Bool, Problem>) {
+    fileprivate init(_ result: Result<PublishEndpoint.Outcome, Problem>) {
         switch result {
-        case .success(let isDelivered):
-            self.init(outcome: isDelivered ? "delivered" : "noMatchingSubscribers")
+        case .success(let outcome): self.init(outcome: outcome.rawValue)
         case .failure(let problem): self.init(problem)
         }
     }

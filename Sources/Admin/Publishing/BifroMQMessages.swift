@@ -62,7 +62,7 @@ package enum BifroMQMessages {
         }
         _ = try request.required("client_type")
         message.qos = qos
-        message.publisher = Array("$api".utf8)
+        message.publisher = AdminMessage.apiPublisher
         message.payload = request.base.body
         return AdminPublish(tenant: tenant, message: message)
     }
@@ -76,7 +76,7 @@ package enum BifroMQMessages {
         return UInt32(seconds)
     }
 
-    /// Returns whether the message has a receiver.
+    /// Returns whether a subscription matches, which is all that BifroMQ reports.
     @discardableResult
     private static func send(
         _ publish: AdminPublish, _ request: BifroMQRequest, errors: BifroMQRequest.Errors
@@ -87,7 +87,7 @@ package enum BifroMQMessages {
             case .published(let outcome) = try await request.send(
                 .publish(publish), worker, errors: errors)
         else { throw Problem(.unavailable) }
-        guard case .refused(let code) = outcome else { return outcome == .delivered }
+        guard case .refused(let code) = outcome else { return outcome != .noMatchingSubscribers }
         let problem = Problem(code, isRetained: publish.message.retain)
         guard code == .quotaExceeded, let error = errors[.quotaExceeded] else { throw problem }
         throw error.explained(problem.detail)

@@ -7,6 +7,11 @@ import NodeServices
 /// Publishes a message through the API. The response is sent when the outcome is known. For QoS 1
 /// and 2, the message has by then been stored or queued for every receiver.
 package enum PublishEndpoint {
+    /// What has become of a message. The raw values are those of the responses.
+    package enum Outcome: String, Sendable {
+        case delivered, noMatchingSubscribers, dropped
+    }
+
     package static let routes = [
         Route("POST /api/v1/publish", .operator, .tenant, publish)
     ]
@@ -20,21 +25,18 @@ package enum PublishEndpoint {
             let outcome = try await BatchEndpoint.publishOnce(publish, key: key, request.client)
             return .json(PublishOutcomeBody(outcome: outcome))
         }
-        let isDelivered = try await send(publish, request.client)
-        return .json(
-            PublishOutcomeBody(outcome: isDelivered ? "delivered" : "noMatchingSubscribers"))
+        return .json(PublishOutcomeBody(outcome: try await send(publish, request.client).rawValue))
     }
 
-    /// Returns whether the topic has a subscriber.
     package static func send(_ publish: AdminPublish, _ client: AdminClient) async throws(Problem)
-        -> Bool
+        -> Outcome
     {
         try await send([publish], client)[0].get()
     }
 
     /// The same for messages that are sent together, in order.
     package static func send(_ publishes: ArraySlice<AdminPublish>, _ client: AdminClient) async
-        -> [Result<Bool, Problem>]
+        -> [Result<Outcome, Problem>]
     {
         let requests = publishes.map { (NodeRequest.publish($0), $0.publisherHash) }
         return zip(publishes, await client.askInOrder(requests)).map { publish, response in
@@ -45,8 +47,9 @@ package enum PublishEndpoint {
                 return .failure(Problem(.unavailable))
             }
             switch outcome {
-            case .delivered: return .success(true)
-            case .noMatchingSubscribers: return .success(false)
+            case .delivered: return .success(.delivered)
+            case .noMatchingSubscribers: return .success(.noMatchingSubscribers)
+            case .dropped: return .success(.dropped)
             case .refused(let code):
                 return .failure(Problem(code, isRetained: publish.message.retain))
             }

@@ -71,7 +71,13 @@ package enum RequestEndpoint {
         defer { waiting.endPublish(in: command.publish.tenant) }
         let start = Instant.current
         guard start < client.deadline else { throw .requestTableFull }
-        guard try await PublishEndpoint.send(command.publish, client) else {
+        switch try await PublishEndpoint.send(command.publish, client) {
+        case .delivered: break
+        case .dropped:
+            throw Problem(
+                .gatewayTimeout, "noReply",
+                "the message was dropped, so no client can reply; apus ctl why gives the reason")
+        case .noMatchingSubscribers:
             throw Problem(
                 .gatewayTimeout, "noMatchingSubscribers",
                 "no client subscribes to the topic, so none can reply")

@@ -108,7 +108,7 @@ final class EventTopicPublisher: Sendable {
             .refused(.busy), .refused(.starting), .refused(.unavailable), .refused(.unknown),
             .published(.refused(.implementationSpecificError)),
         ]
-        if response == .published(.delivered) || response == .published(.noMatchingSubscribers) {
+        if response.isPublished {
             state.withLock { $0.queue.finish(lane) }
             hub.counters.add(1, to: .topicPublished)
         } else if transient.contains(response) {

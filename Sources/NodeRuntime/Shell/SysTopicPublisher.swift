@@ -91,11 +91,7 @@ final class SysTopicPublisher: Sendable {
             publish.isSystem = true
             adminGateway.ask(.publish(publish), .any(BucketHash.hash(message.topic))) {
                 [self] response in
-                if response == .published(.delivered)
-                    || response == .published(.noMatchingSubscribers)
-                {
-                    return
-                }
+                if response.isPublished { return }
                 state.withLock { $0.machine?.forget(value) }
             }
         }

@@ -87,6 +87,47 @@ struct NodeRequestTests {
         #expect(session(admin, "stored")?.isOnline == false)
     }
 
+    @Test(
+        "a message that only an offline session would get at QoS 0 is reported as dropped",
+        arguments: [(QoS.atMostOnce, QoS.atLeastOnce), (.atLeastOnce, .atMostOnce)])
+    func dropped(published: QoS, subscribed: QoS) {
+        let (rig, admin, clients) = serving(4)
+        let request = publish("t", "x", qos: published) { $0.publisher = AdminMessage.apiPublisher }
+        let asked = clients[2].subscribe(["t"], qos: subscribed)
+        #expect(rig.settle(clients) { clients[2].responses[asked] != nil })
+        #expect(admin.ask(request, while: clients) == .published(.delivered))
+        #expect(rig.settle(clients) { clients[2].received.count == 1 })
+        clients[2].leave()
+        #expect(rig.settle(clients) { session(admin, "stored")?.offlineSince != nil })
+        #expect(admin.ask(request) == .published(.dropped))
+        let other = clients[0].subscribe(["t"])
+        #expect(rig.settle(clients) { clients[0].responses[other] != nil })
+        #expect(admin.ask(request, while: clients) == .published(.delivered))
+    }
+
+    @Test("a copy replaces the retained message of a copy, and no other")
+    func retainedCopy() {
+        let (rig, admin, clients) = serving(5)
+        func copy(_ payload: String) -> AdminResponse? {
+            let request = publish("state", payload) {
+                $0.retain = true
+                $0.publisher = RetainOnlyPublisher.copyClientID
+            }
+            return admin.ask(request, while: clients)
+        }
+        func stored() -> [UInt8]? {
+            admin.fetch { $0.retained(.standard, topic: Array("state".utf8), $1) }?.message.payload
+        }
+        for payload in ["off", "open"] {
+            #expect(copy(payload) == .published(.noMatchingSubscribers))
+            #expect(stored() == Array(payload.utf8))
+        }
+        clients[0].publish("state", "closed", qos: .atLeastOnce, retain: true)
+        #expect(rig.settle(clients) { clients[0].sending.isEmpty })
+        #expect(copy("open") == .published(.dropped))
+        #expect(stored() == Array("closed".utf8))
+    }
+
     @Test("a publish without subscribers reports that none matched")
     func nobody() {
         let (_, admin, _) = serving(3)

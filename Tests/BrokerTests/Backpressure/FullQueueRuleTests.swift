@@ -17,7 +17,7 @@ struct FullQueueRuleTests {
     private static let full: [InsertOutcome] = [.droppedFullMessages, .droppedFullBytes]
     private static let others: [InsertOutcome] = [
         .stored, .duplicate, .storedDroppingOldest, .noSession, .qos0NotQueued, .expired, .denied,
-        .filtered,
+        .filtered, .qos0Offline,
     ]
     private static let rows: [Row] = [
         (all, Rule.Receiver.allCases, others, nil, .none),

@@ -83,7 +83,7 @@ class CtlTests(harness.ClusterTest):
         self.ctl("publish", "lines", "--file", "-", "--lines", "--qos", "0", stdin="\n".join(lines))
         self.assertEqual([client.receive().payload.decode() for _ in lines], lines)
         once = ["publish", "lines", "x", "--idempotency-key", "k", "--property", "a=b=c"]
-        self.assertEqual([self.json(*once)["outcome"] for _ in range(2)], ["accepted", "duplicate"])
+        self.assertEqual([self.json(*once)["outcome"] for _ in range(2)], ["delivered", "duplicate"])
         self.assertEqual(client.receive().properties, {"user_properties": [("a", "b=c")]})
 
     def test_retained_messages_are_paged_read_and_deleted(self):

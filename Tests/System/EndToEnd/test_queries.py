@@ -149,14 +149,14 @@ class QueryTests(harness.ClusterTest):
             response = self.nodes[node].api("PUT", "/messages/order-1", self.message("orders", payload, **fields))
             return response.status, response.json.get("outcome") or response.json["code"]
 
-        self.assertEqual([put(0), put(1)], [(200, "accepted"), (200, "duplicate")])
+        self.assertEqual([put(0), put(1)], [(200, "delivered"), (200, "duplicate")])
         self.assertEqual(put(2, "other"), (422, "idempotencyKeyReused"))
-        self.assertEqual(put(2, tenant="another"), (200, "accepted"))
+        self.assertEqual(put(2, tenant="another"), (200, "noMatchingSubscribers"))
         messages = [self.message("orders", str(number)) for number in range(5)]
-        self.assertEqual(self.batch(messages[:3], 0, idempotencyKey="b"), ["accepted"] * 3)
+        self.assertEqual(self.batch(messages[:3], 0, idempotencyKey="b"), ["delivered"] * 3)
         self.cluster.restart()
         self.assertEqual(put(2), (200, "duplicate"))
-        self.assertEqual(self.batch(messages, 2, idempotencyKey="b"), ["duplicate"] * 3 + ["accepted"] * 2)
+        self.assertEqual(self.batch(messages, 2, idempotencyKey="b"), ["duplicate"] * 3 + ["delivered"] * 2)
         self.assertEqual([item["payload"] for item in self.items("/sessions/reader/queue")], ["once", *"01234"])
 
     def test_a_repeated_key_reports_the_full_queue_again(self):

@@ -12,7 +12,7 @@ import { annotated, badge, card, empty, grid, notice, row, stack } from "./widge
 
 /** @type {Record<Explanation["verdict"], [Tone, string]>} */
 const verdicts = {
-  delivered: ["good", "Delivered"],
+  delivered: ["good", "Would be delivered"],
   queued: ["info", "Queued for later"],
   possible: ["warn", "Possibly delivered"],
   notDelivered: ["bad", "Not delivered"],

@@ -73,6 +73,9 @@ export async function publish(tenant, values) {
   });
   if (values.awaitsReply) return ["good", `Reply: ${previewText(response)}`];
   const published = `Published at ${time(Date.now())}.`;
+  if (response.outcome === "dropped") {
+    return ["warn", `${published} It was dropped for every subscriber.`];
+  }
   return response.outcome === "noMatchingSubscribers"
     ? ["info", `${published} No client is subscribed to this topic.`] : ["good", published];
 }

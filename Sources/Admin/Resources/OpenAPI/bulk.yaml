@@ -85,11 +85,12 @@ schemas:
   PublishResult:
     properties:
       outcome:
-        enum: [delivered, noMatchingSubscribers, accepted, duplicate]
+        enum: [delivered, noMatchingSubscribers, dropped, accepted, duplicate]
   KeyedOutcome:
     properties:
       outcome:
-        enum: [accepted, duplicate]
+        enum: [delivered, noMatchingSubscribers, dropped, accepted, duplicate]
+        description: The outcome is accepted if it was not recorded, as in a cluster below version 10.
   Disconnect:
     properties:
       tenant:

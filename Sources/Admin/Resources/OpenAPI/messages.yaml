@@ -8,8 +8,8 @@ operations:
     headers: [idempotencyKey]
     responses:
       200:
-        description: The message was published, or no subscription matches it. With an idempotency key, the outcome
-          is accepted or duplicate.
+        description: The message was published. The outcome says whether a subscriber has taken it. The repeat of an
+          idempotency key gets the outcome duplicate.
         schema:
           anyOf:
             - $ref: '#/components/schemas/PublishOutcome'
@@ -68,6 +68,9 @@ operations:
       keepExisting:
         description: Skip topics that have a retained message.
         type: boolean
+      copy:
+        description: The messages are copied from another broker. Replace only those that such a request has stored.
+        type: boolean
     responses:
       200: Each item has succeeded or failed by itself.
     errors: [422, 504]
@@ -116,7 +119,7 @@ schemas:
   PublishOutcome:
     properties:
       outcome:
-        enum: [delivered, noMatchingSubscribers]
+        enum: [delivered, noMatchingSubscribers, dropped]
   RetainedTopicPage:
     name: RetainedPage
   RetainedTopic:

@@ -132,6 +132,11 @@ package struct OutboxDoneCommand: Equatable, Sendable {
     /// The outbox that the sequences belong to, from `ClusterVersion.isolation` on. A former leader
     /// may finish after the client ID has got a new outbox, which uses the same sequences.
     package var origin: UInt64?
+    /// For messages with an idempotency key: `delivered` or a later case.
+    package var outcome: KeyedPublishState?
+
+    /// Bits 2 and 3 of the flags hold `outcome`, counted from this value.
+    private static var outcomeBase: UInt8 { KeyedPublishState.queueFull.rawValue }
 
     package init(tenant: [UInt8], items: [Item], isQueueFull: Bool = false, origin: UInt64? = nil) {
         self.origin = origin
@@ -146,7 +151,8 @@ package struct OutboxDoneCommand: Equatable, Sendable {
             $0.append(lengthPrefixed16: $1.clientID)
             $0.append(list16: $1.sequences) { $0.append(bigEndian: $1) }
         }
-        let flags: UInt8 = (isQueueFull ? 1 : 0) | (origin == nil ? 0 : 2)
+        var flags: UInt8 = (isQueueFull ? 1 : 0) | (origin == nil ? 0 : 2)
+        if let outcome { flags |= (outcome.rawValue - Self.outcomeBase) << 2 }
         if flags != 0 { writer.append(flags) }
         if let origin { writer.append(bigEndian: origin) }
     }
@@ -159,7 +165,8 @@ package struct OutboxDoneCommand: Equatable, Sendable {
         isQueueFull = false
         guard fields.remaining > 0 else { return }
         let flags = fields.u8()
-        if !(1...3).contains(flags) { fields.fail() }
+        if !(1...15).contains(flags) { fields.fail() }
+        if flags > 3 { outcome = KeyedPublishState(rawValue: flags >> 2 + Self.outcomeBase) }
         isQueueFull = flags & 1 != 0
         if flags & 2 != 0 { origin = fields.u64() }
     }

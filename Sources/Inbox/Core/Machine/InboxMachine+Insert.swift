@@ -176,7 +176,9 @@ extension InboxMachine {
         if receiver.options.isWithheld { return storeDenied(index, receiver, &insertion, output) }
         if receiver.options.qos == 0, !receiver.options.queuesQoS0 {
             passOn(index, receiver, insertion, term: position.term, output)
-            return .qos0NotQueued
+            let isDropped =
+                !sessions[index].pointee.hasConnectedSubscriber && version.reportsDroppedPublishes
+            return isDropped ? .qos0Offline : .qos0NotQueued
         }
         if insertion.head.expirySeconds == 0 { return .expired }
         if !streams.isEmpty, let log = sessions[index].pointee.extras?.stream {

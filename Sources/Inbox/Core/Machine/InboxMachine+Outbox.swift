@@ -229,6 +229,9 @@ extension InboxMachine {
     func outboxDone(
         _ command: OutboxDoneCommand, _ position: ApplyPosition, _ output: MachineOutput
     ) {
+        guard command.outcome == nil || position.version.reportsDroppedPublishes else {
+            return output.result.append(status: .malformed)
+        }
         var result = BatchResult(statuses: [])
         for item in command.items {
             let index = find(SessionName(tenant: command.tenant, clientID: item.clientID))
@@ -238,7 +241,9 @@ extension InboxMachine {
                 continue
             }
             for sequence in item.sequences {
-                recordOutcome(index, sequence, isQueueFull: command.isQueueFull, output)
+                recordOutcome(
+                    index, sequence, isQueueFull: command.isQueueFull, keyed: command.outcome,
+                    output)
             }
             outboxDone(index, item.sequences, output)
         }

@@ -37,11 +37,14 @@ extension InboxMachine {
     /// Records that an outbox entry has been fanned out. The leader notifies the publisher's
     /// connection.
     func recordOutcome(
-        _ index: Int32, _ sequence: UInt64, isQueueFull: Bool, _ output: MachineOutput
+        _ index: Int32, _ sequence: UInt64, isQueueFull: Bool, keyed: KeyedPublishState?,
+        _ output: MachineOutput
     ) {
         let session = sessions[index]
         guard let extras = session.pointee.extras, extras.isInOutbox(sequence) else { return }
-        if isQueueFull { recordKeyedRefusal(index, sequence, output) }
+        if let state = isQueueFull ? .queueFull : keyed {
+            recordKeyedOutcome(index, sequence, state, output)
+        }
         var outcome = OutboxOutcome(sequence: sequence, state: .accepted)
         if isQueueFull, let at = extras.inbound.firstIndex(where: { $0.sequence == sequence }),
             extras.inbound[at].refusal == .possible

@@ -58,7 +58,8 @@ final class SessionExtras {
         var expiresAt: UInt64
         /// See `OutboxPublishCommand.fingerprint`.
         var fingerprint: UInt64 = 0
-        var isQueueFull = false
+        /// Valid once the entry has left the outbox.
+        var outcome = KeyedPublishState.complete
     }
 
     /// Rows of a queue that has ended, which are deleted in steps.

@@ -9,6 +9,9 @@ import Policy
 ///  | publisher s16 | properties s32 | payload s32
 /// ```
 package struct AdminMessage: Equatable, Sendable, WireRecord {
+    /// The `publisher` of the messages of the HTTP API.
+    package static let apiPublisher = Array("$api".utf8)
+
     package var topic: [UInt8]
     package var qos = QoS.atMostOnce
     package var retain = false

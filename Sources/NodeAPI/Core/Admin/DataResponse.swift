@@ -47,9 +47,12 @@ package enum AdminKeyedOutcome: UInt8, Sendable, WireValue {
     /// The tenant has too many keys, or too many messages that await their fan-out.
     case keysFull
     case pending
+    /// The fan-out is complete, and its outcome was not recorded.
     case complete
     /// The fan-out is complete, but a full queue has refused the message.
     case queueFull
+    /// The fan-out is complete, with the `AdminPublishOutcome` of this name.
+    case delivered, noMatchingSubscribers, dropped
 }
 
 /// A message in a queue. Its QoS and retain flag are those of the delivery.

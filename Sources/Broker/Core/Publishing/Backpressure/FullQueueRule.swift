@@ -44,7 +44,7 @@ package enum FullQueueRule {
     ) -> (loss: Loss?, effect: Effect) {
         switch outcome {
         case .stored, .duplicate, .storedDroppingOldest, .noSession, .qos0NotQueued, .expired,
-            .denied, .filtered:
+            .denied, .filtered, .qos0Offline:
             return (nil, .none)
         case .storedCongested: return (nil, receiver == .isolated ? .none : .delay)
         case .rejected: return receiver == .sink ? (.queueFull, .essentialMiss) : (nil, .refuse)

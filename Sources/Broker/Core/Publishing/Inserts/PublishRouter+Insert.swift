@@ -3,6 +3,7 @@ import Dist
 import Inbox
 import KV
 import MQTT
+import NodeAPI
 import Policy
 
 /// Inserts a message into the queues of persistent sessions, with one command for each range that
@@ -78,6 +79,14 @@ extension PublishRouter {
                 pushUnlogged(batch, message)
             }
         }
+    }
+
+    /// Whether a QoS 0 message of an admin request waits for its queues, as one with an idempotency
+    /// key does. Only they know whether a subscriber is online, which the HTTP API reports.
+    @inline(never)
+    func awaitsQoS0(_ message: borrowing Message) -> Bool {
+        message.publisher.elementsEqual(AdminMessage.apiPublisher)
+            && sendBuffer.versions.active.reportsDroppedPublishes
     }
 
     func propose(
@@ -243,15 +252,41 @@ extension PublishRouter {
                     services.metrics[.staleRoutes] &+= 1
                 }
             case .qos0NotQueued: isTaken = true
+            case .qos0Offline: if !recordOffline(task, index) { isTaken = true }
             case .denied, .filtered: countDenied(task, index, isRoutine: result[index] == .filtered)
             case .expired: countStored(.expired, task, 1, receiver: index)
             }
         }
         if storedCount > 0 { services.recordDelivered(task.tenant, storedCount) }
-        if isTaken || storedCount > 0, let tracker = task.tracker {
+        guard let tracker = task.tracker else { return failure }
+        if isTaken || storedCount > 0 {
             trackers[tracker].pointee.isStored = true
+        } else {
+            recordUntaken(tracker, task.tenant)
         }
         return failure
+    }
+
+    /// Returns false unless the publisher is told of drops. A client's PUBACK must not depend on
+    /// whether a QoS 0 subscriber is online.
+    @inline(never)
+    private func recordOffline(_ task: InsertTask, _ receiver: Int) -> Bool {
+        guard let tracker = task.tracker, trackers[tracker].pointee.origin.learnsOfDrops else {
+            return false
+        }
+        if task.isShared || task.isForGroup(receiver) {
+            trackers[tracker].pointee.missedGroups += 1
+        }
+        return true
+    }
+
+    /// Has `PublishTracker.finalOutcome` check whether any other receiver has taken the message.
+    @inline(never)
+    private func recordUntaken(_ tracker: TrackerRef, _ tenant: TenantSlot) {
+        guard trackers[tracker].pointee.origin.learnsOfDrops else { return }
+        trackers[tracker].pointee.isMissed = true
+        trackers[tracker].pointee.mayRefuse =
+            services.tenants.queuePolicy(tenant).refusesWhenAllFull
     }
 
     @inline(never)

@@ -97,7 +97,7 @@ extension PublishOutcome {
     var isRepeatedByClient: Bool {
         switch self {
         case .refused, .unknown: true
-        case .success, .noMatchingSubscribers, .queueFull: false
+        case .success, .noMatchingSubscribers, .dropped, .queueFull: false
         }
     }
 }

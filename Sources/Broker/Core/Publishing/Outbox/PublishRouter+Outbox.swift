@@ -172,11 +172,14 @@ extension PublishRouter {
             groupOrder.freeOutbox(task.source.identity)
         }
         switch outcome {
-        case .success, .noMatchingSubscribers, .queueFull:
+        case .success, .noMatchingSubscribers, .dropped, .queueFull:
             outboxQueues[task.source.identity]?.unfinished.remove(task.source.sequence)
             task.isQueueFull = outcome.reasonCode.isFailure
             if task.isQueueFull {
                 outboxQueues[task.source.identity]?.queueFull.insert(task.source.sequence)
+            }
+            if task.isKeyed, sendBuffer.versions.active.reportsDroppedPublishes {
+                task.keyedOutcome = outcome.keyedState
             }
             outboxFinished(task)
         case .refused: putBack(task)
@@ -214,13 +217,14 @@ extension PublishRouter {
     /// Reports to the outbox's range that the message is complete. Until the range has applied
     /// this, the message occupies a slot in the outbox's window.
     func outboxFinished(_ task: OutboxTask) {
-        let command = OutboxDoneCommand(
+        var command = OutboxDoneCommand(
             tenant: task.publisher.tenant,
             items: [
                 OutboxDoneCommand.Item(
                     clientID: task.publisher.clientID, sequences: [task.source.sequence])
             ], isQueueFull: task.isQueueFull,
             origin: task.source.origin)
+        command.outcome = task.keyedOutcome
         let isAccepted = services.propose(
             .inbox, InboxKeys.routingKey(task.publisher), .outboxDone(task)
         ) { InboxCommand.outboxDone(command).encode(into: &$0) }
@@ -242,5 +246,17 @@ extension PublishRouter {
         }
         if services.options.isClustered { return host.isKnown }
         return services.options.versions == nil || host.nodeRegistry.activeVersion != nil
+    }
+}
+
+extension PublishOutcome {
+    /// What `OutboxDoneCommand.outcome` says of it.
+    fileprivate var keyedState: KeyedPublishState? {
+        switch self {
+        case .success: .delivered
+        case .noMatchingSubscribers: .noMatchingSubscribers
+        case .dropped: .dropped
+        case .queueFull, .refused, .unknown: nil
+        }
     }
 }

@@ -449,7 +449,9 @@ extension PublishRouter {
         if let reason = failure(of: outcome) { services.failedBatches.insert(ticket, reason) }
         switch outcome {
         case .success: services.callUp { $0.respondToAdmin(ticket, .published(.delivered)) }
-        case .noMatchingSubscribers:
+        case .dropped where sendBuffer.versions.active.reportsDroppedPublishes:
+            services.callUp { $0.respondToAdmin(ticket, .published(.dropped)) }
+        case .noMatchingSubscribers, .dropped:
             services.callUp { $0.respondToAdmin(ticket, .published(.noMatchingSubscribers)) }
         case .refused(.quotaExceeded) where nodeLoad.isDiskFull:
             services.callUp { $0.respondToAdmin(ticket, .refused(.storageFull)) }

@@ -64,7 +64,7 @@ extension PublishRouter {
     func finishReturn(_ task: GroupReturn, _ outcome: PublishOutcome) {
         guard let queue = groupReturns[task.group] else { return }
         switch outcome {
-        case .success, .noMatchingSubscribers, .queueFull, .refused(.quotaExceeded):
+        case .success, .noMatchingSubscribers, .dropped, .queueFull, .refused(.quotaExceeded):
             finish(task, of: queue)
         // After an unknown outcome the message may already be stored. QoS 1 allows the duplicate,
         // and QoS 2 has a source.

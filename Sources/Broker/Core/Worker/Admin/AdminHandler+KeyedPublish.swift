@@ -7,7 +7,7 @@ import Policy
 ///
 /// ```
 ///   publishOnce ──> inbox range: key and message in one commit ──> fan-out from the outbox
-///   publishState ─> pending, complete or refused by a full queue
+///   publishState ─> pending, or the outcome of the fan-out
 /// ```
 /// The key alone selects the outbox, so a retry at any node reaches the record that has the key.
 extension AdminHandler {
@@ -50,6 +50,9 @@ extension AdminHandler {
             case .pending: respond(.success(.pending))
             case .complete: respond(.success(.complete))
             case .queueFull: respond(.success(.queueFull))
+            case .delivered: respond(.success(.delivered))
+            case .noMatchingSubscribers: respond(.success(.noMatchingSubscribers))
+            case .dropped: respond(.success(.dropped))
             case nil: respond(.failure(.unknown))
             }
         }
