@@ -233,7 +233,10 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         if let source = bans(client, stored) {
             return .compiled(source == .file ? Self.banned : Self.bannedInStore)
         }
-        guard tenants.admits(client.tenant) else { return .compiled(Self.tenantRemoved) }
+        guard tenants.admits(client.tenant) else {
+            return .compiled(
+                tenants.isDeleted(client.tenant) ? Self.tenantDeleted : Self.tenantRemoved)
+        }
         let (authoriser, logins, external, renames) = parts.withLock {
             ($0.authoriser, $0.logins, $0.external, $0.renames)
         }
@@ -269,6 +272,8 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         .ban(BanSource.store.describe("the client is banned")))
     private static let tenantRemoved = CompiledPermissions.noAccess(
         EventCause("the client's tenant was removed", "tenancy.unknown"))
+    private static let tenantDeleted = CompiledPermissions.noAccess(
+        EventCause("the client's tenant was deleted"))
     private static let tenantChanged = CompiledPermissions.noAccess(
         EventCause("the login no longer leads to this tenant", "tenancy.map", "tenancy.fallback"))
     private static let revoked = CompiledPermissions.noAccess(

@@ -92,6 +92,7 @@ CALLS = {
     "putTenant": Call("admin", "cluster", 200, {"settings": {}}),
     "patchTenant": Call("admin", "cluster", 200, {"settings": {}}),
     "deleteTenant": Call("admin", "cluster", 409),
+    "importTenantDeletion": Call("admin", "cluster", 409),
     "listUsers": Call("viewer", "tenant", 200),
     "showUser": Call("viewer", "tenant", 200),
     "putUser": Call("admin", "tenant", 200, {"password": "correct horse"}),

@@ -100,7 +100,8 @@ function askForPassword({ tenant, name, algorithm: current, revision }, { reload
 function askToDelete({ tenant, name }, { reload }) {
   openDialog({ title: "Delete this user?", action: "Delete", isDestructive: true }, [
     facts({ User: mono(name), Tenant: tenant }),
-    el("p", {}, `${disconnection} Its persistent sessions and their queues will be deleted.`),
+    el("p", {}, `${disconnection} Its persistent sessions, their queues and its delayed messages `
+      + "will be deleted."),
     checkbox("Keep the sessions, because the user moves to another login method", "keepSessions"),
   ], async ({ keepSessions }) => {
     /** @type {API.Purge} */

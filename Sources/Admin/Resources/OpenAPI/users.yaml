@@ -45,14 +45,15 @@ operations:
     operationId: deleteUser
     tags: [users]
     summary: Delete a user with its persistent sessions, and disconnect the user's clients.
-    description: No client can connect with this user name until the sessions are removed.
+    description: Also cancels the user's delayed messages. No client can connect with this user name until all of that
+      is removed.
     parameters:
       name:
         description: The user's name within the tenant, without a tenant/ prefix.
         minLength: 1
       keepSessions:
-        description: Keep the sessions, for a user that moves to another login method. Whoever logs in with this name
-          can resume them. The default is false.
+        description: Keep the sessions and the delayed messages, for a user that moves to another login method. Whoever
+          logs in with this name can resume the sessions. The default is false.
         type: boolean
     headers: [ifMatch, prefer]
     responses:

@@ -31,7 +31,7 @@ extension ConnectionHandler {
         if var will = command.will {
             MessageEnvelope.wrap(
                 &will.record, of: accessChecker.identity(session),
-                on: services.address.node)
+                certificate: services.storedCertificate(of: session), on: services.address.node)
             command.will = will
         }
         // A session that is resumed without an expiry interval needs its prefix too.
