@@ -46,6 +46,7 @@ package enum RouteTable {
         BackupEndpoint.routes,
         RestorePauseEndpoint.routes,
         ClusterEndpoint.routes,
+        LoginRequirementEndpoint.routes,
         RangeEndpoint.routes,
         PresplitEndpoint.routes,
         VerificationEndpoint.routes,

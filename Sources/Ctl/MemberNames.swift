@@ -464,6 +464,12 @@ extension LogLineBody: NamedMembers {
     ] }
 }
 
+extension LoginRequirementBody: NamedMembers {
+    static var memberNames: Names { [
+        \.isRequired: "isRequired", \.nodesWithLogins: "nodesWithLogins",
+    ] }
+}
+
 extension LoopLoadBody: NamedMembers {
     static var memberNames: Names { [
         \.node: "node", \.loop: "loop", \.utilizationPercent: "utilizationPercent",
@@ -604,6 +610,7 @@ extension PublishResult.Failure: NamedMembers {
 extension PurgeBody: NamedMembers {
     static var memberNames: Names { [
         \.complete: "complete", \.sessions: "sessions", \.revision: "revision",
+        \.warnings: "warnings",
     ] }
 }
 

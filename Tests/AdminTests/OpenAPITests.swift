@@ -176,6 +176,7 @@ struct OpenAPITests {
         Exchange("setVoters", 400, ["inbox"], json: #"{"voters": 9}"#),
         Exchange("setVoters", 404, ["outbox"], json: #"{"voters": 1}"#),
         Exchange("initCluster", 409), Exchange("resumeAfterRestore", 204),
+        Exchange("showLoginRequirement", 200), Exchange("clearLoginRequirement", 204),
         Exchange("showClusterVersion", 200), Exchange("finalizeUpgrade", 200),
         Exchange("drainNode", 409, ["1"]), Exchange("drainNode", 404, ["one"]),
         Exchange("undrainNode", 409, ["1"]),

@@ -28,6 +28,7 @@ extension Codec {
             .stream: put(StoredStream.self), .group: put(StoredGroup.self),
             .purge: put(StoredPurge.self), .restorePause: put(StoredRestorePause.self),
             .deletedTenant: put(StoredDeletedTenant.self),
+            .loginRequirement: put(StoredLoginRequirement.self),
         ]
     }
 

@@ -20,21 +20,27 @@ extension AdminRequest {
     }
 
     /// Works on a stored purge for as long as a request may take. The supervisor does the rest.
-    func complete(_ purge: StoredPurge, revision: UInt64) async -> Output<PurgeBody> {
+    func complete(_ purge: StoredPurge, revision: UInt64, warnings: [String] = []) async -> Output<
+        PurgeBody
+    > {
         let outcome = try? await onChannel { channel -> (isComplete: Bool, sessions: Int?) in
             var run = PurgeRun(
                 purge, revision: revision, channel, time: ManagementLimits.operationTime)
             let isComplete = run.complete()
             return (isComplete, run.sessions)
         }
-        guard outcome?.isComplete != true else { return deleted(sessions: outcome?.sessions) }
-        let body = PurgeBody(isComplete: false, sessions: outcome?.sessions, revision: revision)
+        guard outcome?.isComplete != true else {
+            return deleted(sessions: outcome?.sessions, warnings: warnings)
+        }
+        let body = PurgeBody(
+            isComplete: false, sessions: outcome?.sessions, revision: revision, warnings: warnings)
         return .versioned(body, revision, status: .accepted)
     }
 
     /// The response to a complete deletion. It has a body only if the caller prefers one.
-    func deleted(sessions: Int?) -> Output<PurgeBody> {
-        var output = Output.json(PurgeBody(isComplete: true, sessions: sessions, revision: nil))
+    func deleted(sessions: Int?, warnings: [String] = []) -> Output<PurgeBody> {
+        var output = Output.json(
+            PurgeBody(isComplete: true, sessions: sessions, revision: nil, warnings: warnings))
         if headers["prefer"] != "return=representation" {
             output.response = Output<Never>.nothing.response
         }

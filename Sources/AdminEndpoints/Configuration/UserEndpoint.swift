@@ -111,10 +111,11 @@ enum UserEndpoint {
         let tenant = try request.tenant()
         let name = try existingName(request, tenant)
         let (key, subject) = (StoredKey.user(name, in: tenant), Self.subject(name, tenant))
+        let warnings = request.inspector.warnings(aboutDeleting: name, in: tenant)
         if try request.flag("keepSessions") == true {
             request.audit.describe("keeping its sessions")
             _ = try await request.delete(key, subject)
-            return request.deleted(sessions: nil)
+            return request.deleted(sessions: nil, warnings: warnings)
         }
         let purge = StoredPurge(tenant: tenant, user: name)
         let (stored, condition) = (
@@ -126,7 +127,7 @@ enum UserEndpoint {
             return await request.complete(purge, revision: running.revision)
         }
         let applied = try await request.delete(key, subject, with: [try .checkedPut(purge)])
-        return await request.complete(purge, revision: applied.revision)
+        return await request.complete(purge, revision: applied.revision, warnings: warnings)
     }
 
     static func importUsers(_ request: AdminRequest, _ input: Input<UserImportBody>)

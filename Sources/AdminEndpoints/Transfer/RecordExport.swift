@@ -98,7 +98,7 @@ enum RecordExport {
         case .stream: ["streams"]
         case .group: ["groups"]
         // These concern the data of this cluster, and must not reach another.
-        case .purge, .restorePause: []
+        case .purge, .restorePause, .loginRequirement: []
         }
     }
 
@@ -123,7 +123,8 @@ enum RecordExport {
         case .connector: return step(connector)
         case .stream: return step(stream)
         case .group: return step(group)
-        case .purge, .restorePause: return Step(item: nil, byteCount: 0, cursor: [])
+        case .purge, .restorePause, .loginRequirement:
+            return Step(item: nil, byteCount: 0, cursor: [])
         }
     }
 

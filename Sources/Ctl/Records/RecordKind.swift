@@ -23,7 +23,7 @@ enum RecordKind: String, CaseIterable, ExpressibleByArgument {
             case .stream: [.streams]
             case .group: [.groups]
             // A deleted tenant is a record of the kind `tenants`.
-            case .deletedTenant, .purge, .restorePause: []
+            case .deletedTenant, .purge, .restorePause, .loginRequirement: []
             }
         }
     }

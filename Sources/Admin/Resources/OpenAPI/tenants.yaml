@@ -152,6 +152,8 @@ schemas:
       revision:
         minimum: 1
         description: Identifies the removal while it is not complete.
+      warnings:
+        description: The other ways in which the name of a deleted user can still log in.
   Tenant:
     properties:
       settings:

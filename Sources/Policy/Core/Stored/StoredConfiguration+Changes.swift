@@ -97,7 +97,8 @@ extension StoredConfiguration {
             case .client(let name), .user(let name): return name
             case .network, .certificate, nil: return nil
             }
-        case .tenant, .rules, .apiKey, .connector, .stream, .group, .restorePause, .deletedTenant:
+        case .tenant, .rules, .apiKey, .connector, .stream, .group, .restorePause, .deletedTenant,
+            .loginRequirement:
             return nil
         }
     }
@@ -112,7 +113,7 @@ extension StoredConfiguration {
         case .ban:
             change.value.map { StoredBan(key: change.key, value: $0)?.origin == nil } ?? false
         case .purge: change.value != nil && self[.purge][key] == nil
-        case .deletedTenant: change.value != nil
+        case .deletedTenant, .loginRequirement: change.value != nil
         case .apiKey, .connector, .stream, .group, .restorePause: false
         }
     }
@@ -127,7 +128,7 @@ extension StoredConfiguration {
                 &keyDigests, prefixCount: StoredAPIKey.digestBytes, key,
                 from: maps[kind.index][key], to: value)
         case .tenant, .user, .rules, .connector, .stream, .group, .purge, .restorePause,
-            .deletedTenant:
+            .deletedTenant, .loginRequirement:
             break
         }
         if let value { maps[kind.index].put(key, value) } else { maps[kind.index].remove(key) }

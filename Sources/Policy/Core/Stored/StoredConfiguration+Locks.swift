@@ -33,7 +33,7 @@ extension StoredConfiguration {
         case .ban: Versioned<StoredBan>(pair)?.record.isLocked ?? true
         case .rules: Versioned<StoredRules>(pair)?.record.isLocked ?? true
         case .tenant, .user, .apiKey, .connector, .stream, .group, .purge, .restorePause,
-            .deletedTenant:
+            .deletedTenant, .loginRequirement:
             false
         }
     }

@@ -60,7 +60,7 @@ extension StoredConfiguration {
             let kinds: [StoredKind] = [.tenant, .user, .rules, .ban, .apiKey]
             return tenant == .standard || kinds.contains { count(of: $0, in: .only(tenant)) > 0 }
         // A definition must be able to become a tombstone.
-        case .connector, .stream, .group, .purge, .restorePause: return false
+        case .connector, .stream, .group, .purge, .restorePause, .loginRequirement: return false
         }
     }
 

@@ -13,6 +13,7 @@ package enum StoredKind: UInt8, CaseIterable, Sendable {
     case purge
     case restorePause
     case deletedTenant
+    case loginRequirement
 
     /// The position in `allCases`.
     var index: Int { Int(rawValue) - 1 }

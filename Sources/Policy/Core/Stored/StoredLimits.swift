@@ -41,7 +41,7 @@ package enum StoredLimits {
         case .stream:
             StoredStream.clusterPartitionsMax
                 + (version.remembersStreamPrefixes ? TenantTable.maximumTenants : 0)
-        case .restorePause: 1
+        case .restorePause, .loginRequirement: 1
         case .group: StoredGroup.clusterMax
         case .connector: version.hasManyConnectors ? connectorsMax : connectorsByDefault
         }

@@ -120,7 +120,8 @@ extension StoredKind {
     /// kept parsed and indexed, and bans and keys have an index each.
     fileprivate func memoryBytes(count: Int, bytes: Int) -> Int {
         switch self {
-        case .tenant, .user, .connector, .stream, .group, .purge, .restorePause, .deletedTenant:
+        case .tenant, .user, .connector, .stream, .group, .purge, .restorePause, .deletedTenant,
+            .loginRequirement:
             Self.recordOverheadBytes * count + bytes
         case .ban, .apiKey: 2 * (Self.recordOverheadBytes * count + bytes)
         case .rules: 16 * bytes

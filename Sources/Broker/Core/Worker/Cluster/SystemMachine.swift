@@ -53,7 +53,9 @@ package final class SystemMachine: RangeMachine {
             position.version.hasConnectors || !batch.contains(where: { $0.key.kind == .connector }),
             position.version.hasStreams || !batch.contains(where: { $0.key.kind == .stream }),
             position.version.remembersDeletedTenants
-                || !batch.contains(where: { $0.key.kind == .deletedTenant })
+                || !batch.contains(where: { $0.key.kind == .deletedTenant }),
+            position.version.storesLoginRequirement
+                || !batch.contains(where: { $0.key.kind == .loginRequirement })
         else { return }
         let outcome = change {
             $0.apply(batch, in: position.version) { Self.write($0, $1, output) }
