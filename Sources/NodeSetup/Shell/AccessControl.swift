@@ -208,9 +208,7 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         return BanningAuthenticator(
             inner: authenticator, bansRequest: { self.bans($0) },
             bansClient: { self.bans($0, self.store.snapshot) },
-            bansCertificate: {
-                self.store.snapshot.ban(ofCertificate: $0, in: $1, self.wallTime()) != nil
-            }
+            bansCertificate: { self.bans(certificate: $0, in: $1) }
         ).authenticate(request, completion)
     }
 
@@ -295,6 +293,14 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         let now = wallTime()
         if parts.withLock({ $0.bans }).bans(request, now) { return .file }
         return store.snapshot.bans(request, now) ? .store : nil
+    }
+
+    private func bans(certificate der: [UInt8], in tenant: TenantName?) -> BanSource? {
+        guard !der.isEmpty else { return nil }
+        let (file, now) = (parts.withLock { $0.bans }, wallTime())
+        let fingerprints = { CertificateFingerprints.all(of: der) }
+        if file.bansCertificate(in: tenant, now, fingerprints: fingerprints) { return .file }
+        return store.snapshot.ban(ofCertificate: der, in: tenant, now) == nil ? nil : .store
     }
 
     private func bans(_ client: ClientIdentity, _ stored: StoredConfiguration) -> BanSource? {

@@ -26,7 +26,9 @@ extension AccessChecker {
                 : identity.login?.grant?.bytesPerConnection ?? 0
             return state
         }
-        guard services.certificateBan(of: session) == nil else {
+        guard services.certificateBan(of: session) == nil,
+            !services.banFileNamesCertificate(of: session)
+        else {
             session.pointee.access = state(.bannedCertificate, isAsked: false)
             return false
         }

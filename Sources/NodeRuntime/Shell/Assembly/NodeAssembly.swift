@@ -45,7 +45,7 @@ package final class NodeAssembly {
         self.access = access
         do throws(NodeStartError) {
             certificates = try NodeStartError.inConfiguration {
-                try CertificateStore(configuration.listeners)
+                try CertificateStore(configuration)
             }
         } catch {
             access.stop()
@@ -61,6 +61,7 @@ package final class NodeAssembly {
         loadLoginRequirement(configuration)
         connectLog(configuration.log)
         connectMembership()
+        reviewCertificateBans(configuration)
     }
 
     private func loadLoginRequirement(_ configuration: Configuration) {
@@ -153,7 +154,8 @@ package final class NodeAssembly {
     private func reloadCertificates(_ configuration: Configuration, _ node: NodeHandle) -> NodeEvent
     {
         do {
-            try certificates.reload(configuration.listeners)
+            try certificates.reload(
+                configuration.listeners, tenants: AuthorityTenants(configuration.tenancy.rule))
         } catch {
             return report(.reloadFailed(subject: ReloadSubject.certificates, reason: "\(error)"))
         }
@@ -179,11 +181,13 @@ package final class NodeAssembly {
         // Do so even after a failed reload, because removed users and new bans still take effect.
         defer { node.wake() }
         do {
+            try certificates.adopt(AuthorityTenants(configuration.tenancy.rule))
             try access.reload(configuration)
         } catch {
             return report(.reloadFailed(subject: subject, reason: "\(error)"))
         }
         for warning in access.warnings { environment.log(.warning, warning) }
+        reviewCertificateBans(configuration)
         return report(.reloaded(subject: subject))
     }
 
