@@ -41,7 +41,8 @@ enum CallRules {
         // threads read.
         "Sources/KV/Shell/Log/LogWriter", "Sources/KV/Shell/DataDirectory",
         "Sources/KV/Shell/Node/NodeStore", "Sources/KV/Shell/Node/NodeMemory",
-        "Sources/KV/Shell/Verification/StateRepair",
+        "Sources/KV/Shell/Verification/StateRepair", "Sources/KV/Shell/Node/StoreWatch",
+        "Sources/KV/Shell/Node/DiskQuota",
         "Sources/Admin/", "Sources/AdminEndpoints/", "Sources/apus/", "Sources/Integrations/",
         // The threads of the HTTP API share the layouts of its bodies.
         "Sources/APIModel/BodyLayout",
