@@ -158,9 +158,10 @@ extension InboxMachine {
         // The size of a result is bounded, and the subscriptions have further pages.
         var taken = result.fingerprints.count * MemoryLayout<MessageFingerprint>.size
         if let move = result.move {
+            leaveOutSetAside(of: index, from: &result)
             // A message of a group that does not fit is set aside like any other.
             if taken + move.byteCount > InboxLimits.subscriptionPageBytes {
-                result.move?.formerGroups = []
+                result.move = MoveResult(awaitsRoutes: move.awaitsRoutes)
             } else {
                 taken += move.byteCount
             }
@@ -247,6 +248,7 @@ extension InboxMachine {
         if sessions[index].pointee.bytes.will?.isPostponed == false {
             publishWill(index, position, output)
         }
+        if sessions[index].pointee.extras?.mount != nil { removeMount(index, output) }
         leaveFormerGroups(index, output)
         let handsOver = beginHandOver(index, sentThrough: sent, output)
         removeAllSubscriptions(index, output)
@@ -254,7 +256,6 @@ extension InboxMachine {
         setUnfinished([], of: index, output)
         let dropped = removeQueue(index, output)
         reportDropped(index, reason, dropped, output)
-        if sessions[index].pointee.extras?.mount != nil { removeMount(index, output) }
         removeInboundAndSources(index, output)
         putCounters(index, output)
         setKind(index, .residue)

@@ -80,7 +80,7 @@ extension InboxMachine {
         case .handOver: replaceHandOver(of: index, with: HandOver(&row))
         case .formerGroups: extras(index).formerGroups = row.list16 { $0.bytes16() }
         case .setAside: loadSetAside(.init(sequence: suffix.u64(), &row), of: index)
-        case .mountPoint: mount(index).longPrefix = row.bytes16()
+        case .mountPoint: mount(index).load(&row)
         case .declaration: extras(index).group.declared = DeclaredGroup(&row)
         case .delayed:
             let entry = DelayedIndex.Entry(

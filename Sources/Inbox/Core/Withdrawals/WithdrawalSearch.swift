@@ -25,7 +25,7 @@ struct WithdrawalSearch {
         var unsentFrom: UInt64 = 0
         var unsentQoS2From: UInt64 = 0
         /// The exceptions: these were set aside instead of being sent.
-        var setAside: Set<UInt64> = []
+        var setAside = SetAsideEntries()
     }
 
     let query: WithdrawalQuery

@@ -97,6 +97,7 @@ extension ConnectionHandler {
         finishConnect(
             session, sessionPresent: result.isSessionPresent, resumesInput: !result.hasReplays)
         guard result.isStored, session.pointee.phase == .live else { return }
+        if let move = result.move { releasePacketIDs(of: move, session) }
         deliverer.grantCredit(session, restarts: true)
         groupHandler.restoreMemberships(
             result.subscriptions, skip: 0, hasMore: result.hasMoreSubscriptions, session)

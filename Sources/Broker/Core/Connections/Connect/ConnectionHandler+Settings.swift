@@ -16,6 +16,8 @@ struct SettingsSweep {
     var next: Int32 = 0
     /// The node's rule file has changed, which the inboxes of its persistent sessions must know.
     var renewsLogins = false
+    /// Some connection has had `StoredState.hasOtherMountPoint`.
+    var awaitsMoves = false
 }
 
 extension ConnectionHandler {
@@ -61,6 +63,7 @@ extension ConnectionHandler {
 
     /// Returns false if the update must be retried.
     private func applySettings(_ session: SessionHandle) -> Bool {
+        if disconnectIfUnmoved(session) { return true }
         guard refreshSessionSettings(session) else { return false }
         if session.pointee.phase == .live { deliverer.resumeOutput(session) }
         return true
