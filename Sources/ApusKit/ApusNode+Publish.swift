@@ -36,6 +36,7 @@ extension ApusNode {
     /// The result of a successful publish.
     public enum PublishOutcome: Sendable {
         case delivered
+        /// No subscription matches, or every queue that matches has dropped the message.
         case noMatchingSubscribers
     }
 
@@ -114,7 +115,7 @@ extension ApusNode.PublishOutcome {
             case .delivered:
                 self = .delivered
                 return
-            case .noMatchingSubscribers:
+            case .noMatchingSubscribers, .dropped:
                 self = .noMatchingSubscribers
                 return
             case .refused(.quotaExceeded):

@@ -30,6 +30,8 @@ struct FieldPrinter {
         "MetricsSnapshot.topics": "[]", "Tenant.expiringCertificates": "0",
         "GroupLeaveCommand.isConnected": "false", "AttachResult.move": "nil",
         "SessionSummary.isMoving": "false",
+        "AttachCommand.sendWindow": "65535", "LimitsCommand.sendWindow": "0",
+        "OutboxDoneCommand.outcome": "nil",
     ]
 
     private(set) var cases: [String: Cases] = [:]

@@ -17,6 +17,8 @@ extension ClusterVersion {
     @inlinable package var boundsSentByWindow: Bool { self >= .confinement }
     /// Messages that were stored before a sink changed keep its old selection.
     @inlinable package var keepsSinkSelection: Bool { self >= .confinement }
+    /// The API learns whether a receiver has taken its message, with or without a key.
+    @inlinable package var reportsDroppedPublishes: Bool { self >= .confinement }
     /// A retained message says whether a copy has stored it.
     @inlinable package var marksCopiedRetained: Bool { self >= .confinement }
 }

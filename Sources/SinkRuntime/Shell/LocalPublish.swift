@@ -94,9 +94,7 @@ struct LocalPublish {
     }
 
     private static func failure(_ response: AdminResponse) -> ConnectorFailure? {
-        if response == .published(.delivered) || response == .published(.noMatchingSubscribers) {
-            return nil
-        }
+        if response.isPublished { return nil }
         if case .refused(let refusal) = response, let reason = rejections[refusal] {
             return ConnectorFailure(.message, reason)
         }

@@ -313,7 +313,7 @@ extension GroupHandler {
         case .expired:
             router.countStored(.expired, task, 1)
             services.groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
-        case .duplicate, .storedDroppingOldest, .qos0NotQueued:
+        case .duplicate, .storedDroppingOldest, .qos0NotQueued, .qos0Offline:
             // The client's queue did not grow, so no additional client acknowledgement will release
             // this lease.
             services.groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)

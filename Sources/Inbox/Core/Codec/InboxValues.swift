@@ -139,13 +139,16 @@ package enum InsertOutcome: UInt8, Sendable, CaseIterable {
     /// The queue of a group is full, and the members that it waits for are overdue. From
     /// `ClusterVersion.retention`.
     case droppedAbandoned = 13
+    /// `qos0NotQueued` without a connected subscriber, so the message is dropped. From
+    /// `ClusterVersion.reportsDroppedPublishes`.
+    case qos0Offline = 14
 
     /// The receiver's queue has the message.
     package var isStored: Bool {
         switch self {
         case .stored, .storedDroppingOldest, .storedCongested, .duplicate: true
         case .noSession, .droppedFullMessages, .droppedFullBytes, .rejected, .qos0NotQueued,
-            .expired, .droppedOverBudget, .denied, .filtered, .droppedAbandoned:
+            .expired, .droppedOverBudget, .denied, .filtered, .droppedAbandoned, .qos0Offline:
             false
         }
     }

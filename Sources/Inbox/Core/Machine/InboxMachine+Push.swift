@@ -44,7 +44,9 @@ extension InboxMachine {
         // An earlier entry has not been pushed, for example after a split. Push the new entry
         // together with it.
         if pusher.pointee.nextSequence < entry.sequence { return pump(index, output) }
-        guard pusher.pointee.nextSequence == entry.sequence else { return }
+        guard pusher.pointee.nextSequence == entry.sequence,
+            entry.qos != 2 || pushLimit(index, before: entry.sequence + 1) > entry.sequence
+        else { return }
         pusher.pointee.nextSequence = entry.sequence + 1
         let flags = entry.flags & 7
         guard entry.body >= 0 else {
@@ -72,6 +74,8 @@ extension InboxMachine {
             pusher.pointee.hasCredit, pusher.pointee.nextSequence == sequences.lowerBound,
             sequences.lowerBound < end
         else { return }
+        // The first message is in flight, and its PUBREC starts a read of the others.
+        if receiver.options.qos == 2, pushLimit(index, before: end) < end { return }
         var records = records
         output.sendBuffer.send(.inboxPush, to: pusher.pointee.address) { writer in
             writer.append(
@@ -195,6 +199,7 @@ extension InboxMachine {
             return
         }
         var page = EntryPage(entriesMax: queue.pacer.entriesMax(end: session.pointee.nextSequence))
+        var qos2End: UInt64?
         var at = queue.firstIndex(atOrAfter: pusher.pointee.nextSequence)
         var isCaughtUp = true
         while at < queue.entries.count {
@@ -211,6 +216,13 @@ extension InboxMachine {
                 else {
                     isCaughtUp = false
                     break
+                }
+                if entry.qos == 2 {
+                    let last = entry.sequence + UInt64(page.entriesMax)
+                    let end = qos2End ?? pushLimit(index, before: last)
+                    qos2End = end
+                    isCaughtUp = entry.sequence < end
+                    guard isCaughtUp else { break }
                 }
                 add(entry, of: index, to: &page)
             }

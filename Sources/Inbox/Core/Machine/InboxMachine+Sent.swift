@@ -36,7 +36,7 @@ extension InboxMachine {
         guard window < .max, let queue = session.pointee.queue, queue.reliableMessages > window
         else { return end }
         var room = window
-        for entry in queue.entries[queue.head...] {
+        for entry in queue.entries[positionPastSetAside(index, queue)...] {
             guard entry.sequence < end else { break }
             // A connection may pass a denied entry without removing it.
             guard entry.qos == 2, !entry.isRemoved, !entry.isReleased, !entry.isDenied else {

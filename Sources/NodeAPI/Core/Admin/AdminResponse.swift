@@ -80,22 +80,36 @@ package enum AdminFailure: UInt8, CaseIterable, Sendable, Error, WireValue {
     case outsideMountPoint
 }
 
+extension AdminResponse {
+    /// Whether a publish has succeeded, with or without a receiver.
+    package var isPublished: Bool {
+        guard case .published(let outcome) = self else { return false }
+        if case .refused = outcome { return false }
+        return true
+    }
+}
+
 /// The outcome of a publish made through the admin API.
 package enum AdminPublishOutcome: Equatable, Sendable, WireValue {
     /// The message has at least one receiver. With QoS 1 and 2, it is stored for every receiver.
     case delivered
     case noMatchingSubscribers
+    /// Subscriptions match, but no receiver has taken the message. From
+    /// `ClusterVersion.reportsDroppedPublishes`.
+    case dropped
     case refused(ReasonCode)
 
     private enum Kind: UInt8, WireValue {
         case delivered = 0
         case noMatchingSubscribers = 1
         case refused = 2
+        case dropped = 3
     }
 
     package func write(to wire: inout Wire) {
         switch self {
         case .delivered: wire.put(Kind.delivered)
+        case .dropped: wire.put(Kind.dropped)
         case .noMatchingSubscribers: wire.put(Kind.noMatchingSubscribers)
         case .refused(let code): wire.put(Kind.refused, code)
         }
@@ -104,6 +118,7 @@ package enum AdminPublishOutcome: Equatable, Sendable, WireValue {
     package static func read(from wire: inout Wire) -> Self {
         switch wire.read() as Kind {
         case .delivered: .delivered
+        case .dropped: .dropped
         case .noMatchingSubscribers: .noMatchingSubscribers
         case .refused: .refused(wire.read())
         }

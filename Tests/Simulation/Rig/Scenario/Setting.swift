@@ -65,6 +65,10 @@ enum Setting: Int, CaseIterable {
     case slowPerMille, reconnectPerMille
     /// For `direct`: the open messages of a further publisher, which sends batches to one session.
     case gatewayWindow
+    /// For `backlogs`, which also takes `memberWindow`: `MaxSendWindow` at first, and later.
+    case sendWindow, laterSendWindow
+    /// For `sessions`: the Receive Maximum of the members of `sharedGroups` that come and go.
+    case sharedWindow
 
     private static let standards: [Setting: Int] = [
         .nodes: 3, .loops: 1, .ranges: 1, .voters: 3, .loadMilliseconds: 1_000, .publishPercent: 5,

@@ -8,7 +8,7 @@ enum WorkloadKind: String, CaseIterable {
     /// A draw adds this one to the others.
     case direct
     /// These need scenarios of their own.
-    case meters, handovers
+    case meters, handovers, backlogs
     /// These check the deadlines of a single fault.
     case outages, machines, comparison
 
@@ -29,7 +29,9 @@ enum WorkloadKind: String, CaseIterable {
     var hasDeadlines: Bool { self == .outages || self == .machines || self == .comparison }
 
     /// Whether a draw may combine it with any other workload and fault.
-    var isGeneral: Bool { !hasDeadlines && ![.meters, .handovers, .direct].contains(self) }
+    var isGeneral: Bool {
+        !hasDeadlines && ![.meters, .handovers, .backlogs, .direct].contains(self)
+    }
 
     var interval: Int {
         switch self {
@@ -42,7 +44,8 @@ enum WorkloadKind: String, CaseIterable {
 
     /// Whether its clients or operators end sessions or queues that may hold messages.
     var endsSessions: Bool {
-        hasDeadlines || [.sessions, .presence, .streams, .definitions, .handovers].contains(self)
+        hasDeadlines
+            || [.sessions, .presence, .streams, .definitions, .handovers, .backlogs].contains(self)
     }
 
     /// The settings that a draw varies for it, and how often.
@@ -87,6 +90,11 @@ enum WorkloadKind: String, CaseIterable {
                 (.slowPerMille, [1, 5], 80), (.reconnectPerMille, [1, 3], 70),
                 (.memberWindow, [1, 2, 8], 35), (.membersUnsubscribe, [1], 40),
             ]
+        case .backlogs:
+            [
+                (.memberWindow, [1, 3, 10], 75), (.sendWindow, [2, 8], 55),
+                (.laterSendWindow, [1, 4, 16], 55),
+            ]
         default: []
         }
     }
@@ -114,6 +122,7 @@ enum WorkloadKind: String, CaseIterable {
         case .direct: DirectWorkload(world)
         case .meters: MeterWorkload(world)
         case .handovers: HandOverWorkload(world)
+        case .backlogs: SlowMemberWorkload(world)
         case .outages: ServiceChecker(world)
         case .machines: MachineWorkload(world)
         case .comparison: ComparisonWorkload(world)

@@ -54,6 +54,7 @@ extension PublishRouter {
         if let directPublisher {
             direct.send(&message, from: directPublisher, &progress)
         } else if mayStore {
+            if !progress.waits, case .admin = origin { progress.waits = awaitsQoS0(message) }
             switch storeForSessions(&message, plan, &progress) {
             case .refused: return
             case .queued: isQueued = true

@@ -93,6 +93,15 @@ enum PublishOrigin {
         }
     }
 
+    /// Whether the outcome goes to a caller of the API, with or without an idempotency key.
+    var learnsOfDrops: Bool {
+        switch self {
+        case .admin(let ticket): !ConnectorTicket.matches(ticket)
+        case .outbox(let task): task.isKeyed
+        case .none, .session, .batch, .group: false
+        }
+    }
+
     var publishCount: Int {
         if case .batch(_, _, let count) = self { Int(count) } else { 1 }
     }
@@ -143,6 +152,8 @@ final class OutboxTask {
     var ready: OutboxReadyMessage?
     /// Whether a full queue rejected the message.
     var isQueueFull = false
+    /// For a publish with an idempotency key, what has become of it. Nil if that is not known.
+    var keyedOutcome: KeyedPublishState?
     /// Whether the publisher's next message must wait until this one has completed.
     var holdsLane = false
     /// Set for a will; see `WillCondition`.
@@ -151,6 +162,9 @@ final class OutboxTask {
         self.publisher = publisher
         self.source = source
     }
+
+    /// Whether the message was published through the API with an idempotency key.
+    var isKeyed: Bool { QueueRole(publisher.clientID) == .apiPublisher }
 }
 
 /// A message that is being inserted into the queues of persistent sessions in one range.
@@ -200,6 +214,8 @@ final class InsertTask {
 enum PublishOutcome {
     case success
     case noMatchingSubscribers
+    /// Subscriptions match, but no receiver has taken the message; see `learnsOfDrops`.
+    case dropped
     /// The publish was rejected and had no effect.
     case refused(ReasonCode)
     /// A full queue rejected the message. Subscribers whose queues had room received it.
@@ -211,7 +227,7 @@ enum PublishOutcome {
     var reasonCode: ReasonCode {
         switch self {
         case .success: .success
-        case .noMatchingSubscribers: .noMatchingSubscribers
+        case .noMatchingSubscribers, .dropped: .noMatchingSubscribers
         case .refused(let code): code
         case .queueFull: .quotaExceeded
         case .unknown: .unspecifiedError
@@ -235,8 +251,11 @@ struct PublishTracker {
     var isStored = false
     /// Whether the message has bypassed its queues, and none has handed it back.
     var isDirect = false
-    /// Whether the full queue of a subscriber that is not essential has dropped it.
+    /// Whether the full queue of a subscriber that is not essential has dropped it. If the
+    /// origin `learnsOfDrops`, any other drop by a queue counts too.
     var isMissed = false
+    /// False if the tenant's full queues refuse no publish of such an origin.
+    var mayRefuse = true
     /// The number of shared groups that have no copy of it for that reason.
     var missedGroups: UInt32 = 0
     /// The `SubscriberKey.hash` of the first such subscriber that still has a budget; 0 for none.
@@ -251,6 +270,7 @@ struct PublishTracker {
             || plan.groups.count { $0.memberCount > 0 } > missedGroups
         if isTaken { return outcome }
         // A subscriber without a budget does not fail an API request.
+        if origin.learnsOfDrops, missedBy == 0 || !mayRefuse { return .dropped }
         if case .admin = origin, missedBy == 0 { return .noMatchingSubscribers }
         return .queueFull
     }
