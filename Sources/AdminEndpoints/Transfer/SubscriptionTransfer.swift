@@ -1,6 +1,7 @@
 import APIModel
 import Admin
 import Base
+import MQTT
 import NodeAPI
 import Policy
 
@@ -79,7 +80,9 @@ enum SubscriptionTransfer {
                 guard sessions[place].user == wanted.user else {
                     throw .member("user", "the same for all subscriptions of a client")
                 }
-                sessions[place].subscriptions.append(try AdminSubscription(item.subscription))
+                let subscription = try AdminSubscription(
+                    item.subscription, defaultQoS: .atLeastOnce)
+                sessions[place].subscriptions.append(subscription)
             } catch {
                 throw error.about("subscriptions", index)
             }
