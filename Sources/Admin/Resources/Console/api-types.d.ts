@@ -192,7 +192,7 @@ declare namespace API {
     items: Array<Key>; cursor?: string;
   }
   interface KeyedOutcome {
-    outcome: "accepted" | "duplicate";
+    outcome: "delivered" | "noMatchingSubscribers" | "dropped" | "accepted" | "duplicate";
   }
   interface LatencyHistogram {
     count: number; sum: number; buckets: Array<number>;
@@ -213,6 +213,9 @@ declare namespace API {
   }
   interface LogLineList {
     items: Array<LogLine>; unreachableNodes: Array<number>; outdatedNodes: Array<number>;
+  }
+  interface LoginRequirement {
+    isRequired: boolean; nodesWithLogins: Array<string>;
   }
   interface LoopLoad {
     node: number; loop: number; utilizationPercent: number; rangesLed: number; load: number;
@@ -251,14 +254,14 @@ declare namespace API {
     store: "dist" | "inbox" | "retain" | "system"; ranges: number; isComplete: boolean;
   }
   interface PublishOutcome {
-    outcome: "delivered" | "noMatchingSubscribers";
+    outcome: "delivered" | "noMatchingSubscribers" | "dropped";
   }
   interface PublishResult {
-    outcome?: "delivered" | "noMatchingSubscribers" | "accepted" | "duplicate";
+    outcome?: "delivered" | "noMatchingSubscribers" | "dropped" | "accepted" | "duplicate";
     error?: { status: number; code: string; detail: string; };
   }
   interface Purge {
-    complete: boolean; sessions?: number; revision?: number;
+    complete: boolean; sessions?: number; revision?: number; warnings?: Array<string>;
   }
   interface QueuePage {
     items: Array<QueuedMessage>; cursor?: string;
@@ -467,7 +470,7 @@ declare namespace API {
     inheritedSettings?: Record<string, unknown>; effectiveSettings?: Record<string, unknown>;
     source?: "store" | "file" | "builtIn" | "implicit"; connections?: number; rates?: TenantRates;
     users: number; bans: number; keys: number; hasRules: boolean; isBeingPurged?: boolean;
-    revision?: number; warnings?: Array<string>;
+    isDeleted?: boolean; revision?: number; warnings?: Array<string>;
   }
   interface TenantHistory {
     time: number; intervalSeconds: number; samples: Array<TenantSample>;
