@@ -98,6 +98,12 @@ enum TenantEndpoint {
     {
         let name = try request.tenant(named: request.parameters[0])
         let (body, wanted) = (try input.decode(), try request.condition(on: .tenant(name)))
+        // Removing a setting must not let the clients of a deleted tenant in.
+        if body.reset?.isEmpty == false, body.settings?.isEmpty != false,
+            try await request.currentConfiguration().isDeleted(name)
+        {
+            throw Problem(.conflict, "tenantDeleted", StoredDeletedTenant.refusal(for: name))
+        }
         for attempt in 1...patchAttemptsMax {
             let found = try request.storedConfiguration().tenant(name)
             let tenant = try edited(
@@ -167,6 +173,11 @@ enum TenantEndpoint {
         var view = TenantBody(tenant.name, tenant.settings, applied.revision, store.snapshot)
         view.addAllSettings(tenant.name, store.tenants.snapshot(of: tenant.name))
         var warnings = tenant.settings.check().warnings + zeroWarnings(values ?? [:])
+        if before.isDeleted(tenant.name) {
+            warnings.append(
+                "tenant '\(tenant.name)' had been deleted; tokens and certificates that name it "
+                    + "work again, without its former bans and rules")
+        }
         let old = before.mountPoints(of: tenant.name)
         let new =
             tenant.settings.mountPoints ?? before.inheritedSettings(for: tenant.name).mountPoints
@@ -217,6 +228,9 @@ enum TenantEndpoint {
         if !purges || view.revision == nil && contents.isEmpty {
             contents += describe(try await request.data(of: name))
             if contents.isEmpty, try await !hasClientsToShutOut(view, name, purges, request) {
+                if view.isDeleted == true, condition == .always {
+                    throw Problem(.notFound, "notFound", "tenant '\(name)' is deleted already")
+                }
                 _ = try await request.delete(.tenant(name), subject)
                 return request.deleted(sessions: nil)
             }

@@ -65,7 +65,29 @@ struct ImportCommand: CtlSubcommand {
                 return result.report(failure: CtlError(error.kind, text))
             }
         }
+        do throws(CtlError) {
+            result.warn(try open(changes.filter(\.opensLast), client), about: "tenants")
+        } catch {
+            return result.report(failure: error)
+        }
         return result.report()
+    }
+
+    /// Lets the clients of tenants in that were stored closed. Returns the node's warnings.
+    private func open(_ steps: [ImportPlan.Step], _ client: APIClient) throws(CtlError) -> [String]
+    {
+        var warnings: [String] = []
+        for step in steps {
+            guard let request = Self.request(for: step) else { continue }
+            do throws(CtlError) {
+                let response = try client.send(request.method, request.path, body: request.body)
+                warnings += response.warnings.map { "\(step.record.subject): \($0)" }
+            } catch {
+                let text = "\(step.place): \(error.text); its clients are still refused"
+                throw CtlError(error.kind, text + ", so repeat the import")
+            }
+        }
+        return warnings
     }
 
     /// Reads the cluster's records into `model`, and returns the steps in the order of the import.
@@ -119,8 +141,11 @@ struct ImportCommand: CtlSubcommand {
             }
             do throws(CtlError) {
                 let path = step.record.hasQueues ? loss.add(to: request.path) : request.path
-                let response = try client.send(request.method, path, body: request.body)
-                warnings += response.warnings.map { "\(step.record.subject): \($0)" }
+                let body = step.opensLast ? request.body.map(ClosedTenant.closing) : request.body
+                let response = try client.send(request.method, path, body: body)
+                if !step.opensLast {
+                    warnings += response.warnings.map { "\(step.record.subject): \($0)" }
+                }
                 bar.show(percent: (done + 1) * 100 / steps.count)
             } catch {
                 // The tenant has appeared since the plan was made, or has only delayed messages.

@@ -23,6 +23,10 @@ struct ImportPlan {
         /// Begins an error about the record.
         var place: String { "\(entry.line.path):\(entry.line.number): \(record.subject)" }
         var isChange: Bool { action == .created || action == .replaced }
+        /// Whether it stores a `ClosedTenant` at first, and the file's settings after all records.
+        var opensLast: Bool {
+            record.kind == .tenants && action == .replaced && old.map(ClosedTenant.matches) == true
+        }
     }
 
     /// Milliseconds since 1970.

@@ -8,6 +8,7 @@ import unittest
 import harness
 
 NOT_AUTHORIZED = 0x87
+BANNED = 0x8A
 # So many that their removal takes many commands, and waits for their routes.
 MANY_SESSIONS = 2_500
 
@@ -203,8 +204,22 @@ class DeletedTenantTests(harness.ClusterTest):
                 self.assertEqual(self.node.api("POST", "/publish", {"tenant": tenant, "topic": "a"}).status, 404)
                 self.assertEqual(self.node.api("PUT", f"/groups/g?tenant={tenant}", {"filter": "a"}).status, 409)
                 self.assertNotIn(tenant, self.ctl("tenants", "list"))
-                self.ctl("tenants", "set", tenant)
+                self.assertIn(remedy, self.ctl("tenants", "set", tenant, "--reset", "TotalConnections", code=1))
+                self.assertIn("had been deleted", self.ctl("tenants", "set", tenant))
                 self.assertEqual(self.node.login("pump", user=f"{tenant}/pump"), 0)
+
+    def test_an_import_admits_the_clients_of_a_deleted_tenant_only_after_its_bans(self):
+        self.ctl("tenants", "set", "undone", "TotalConnections=9")
+        self.ctl("bans", "add", "user", "stolen", "--tenant", "undone")
+        exported = self.node.ctl("export", "-", "--only", "tenants", "--only", "bans").stdout
+        self.ctl("tenants", "delete", "undone", "--purge")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            importing = pool.submit(self.ctl, "import", "-", stdin=exported)
+            while not importing.done():
+                self.assertNotEqual(self.node.login(user="undone/stolen"), 0)
+            self.assertIn("creates it again", importing.result())
+        self.assertEqual([self.node.login(user=f"undone/{user}") for user in ("stolen", "pump")], [BANNED, 0])
+        self.assertEqual(self.node.api("GET", "/tenants/undone").json["settings"], {"TotalConnections": 9})
 
     def test_an_import_repeats_a_deletion_only_for_a_tenant_that_does_not_exist(self):
         self.ctl("tenants", "set", "stored")
