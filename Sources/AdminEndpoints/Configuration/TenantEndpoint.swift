@@ -224,15 +224,21 @@ enum TenantEndpoint {
                     + (left.isDeleted ? "retry when its deletion is done" : "delete that first"))
         }
         let view = TenantBody(name, stored)
+        let isRemembered = try await request.client.activeVersion().remembersDeletedTenants
+        let warnings = isRemembered || name == .standard ? [] : [unfinalizedWarning(name)]
         var contents = records(of: view)
         if !purges || view.revision == nil && contents.isEmpty {
             contents += describe(try await request.data(of: name))
-            if contents.isEmpty, try await !hasClientsToShutOut(view, name, purges, request) {
+            var shutsOut = false
+            if isRemembered, contents.isEmpty {
+                shutsOut = try await hasClientsToShutOut(view, name, purges, request)
+            }
+            if contents.isEmpty, !shutsOut {
                 if view.isDeleted == true, condition == .always {
                     throw Problem(.notFound, "notFound", "tenant '\(name)' is deleted already")
                 }
                 _ = try await request.delete(.tenant(name), subject)
-                return request.deleted(sessions: nil)
+                return request.deleted(sessions: nil, warnings: warnings)
             }
         }
         guard condition != .absent, condition.holds(view.revision) else {
@@ -247,16 +253,20 @@ enum TenantEndpoint {
         request.audit.describe((["purge"] + contents).joined(separator: ", "))
         let batch: [StoredChange] = [.delete(.tenant(name), if: condition), try .checkedPut(purge)]
         guard let applied = try await request.change(batch) else { throw .conditionFailed(subject) }
-        return await request.complete(purge, revision: applied.revision)
+        return await request.complete(purge, revision: applied.revision, warnings: warnings)
+    }
+
+    private static func unfinalizedWarning(_ name: TenantName) -> String {
+        "the upgrade is not finalized, so the tenant's clients can log in again unless "
+            + "tenancy.unknown is refuse; after `apus ctl cluster finalize`, create '\(name)' and "
+            + "delete it again"
     }
 
     /// Whether the deletion of a tenant without data must leave a `StoredDeletedTenant`.
     private static func hasClientsToShutOut(
         _ view: TenantBody, _ name: TenantName, _ purges: Bool, _ request: AdminRequest
     ) async throws(Problem) -> Bool {
-        guard name != .standard, view.isDeleted != true,
-            try await request.client.activeVersion().remembersDeletedTenants
-        else { return false }
+        guard name != .standard, view.isDeleted != true else { return false }
         if view.revision != nil { return true }
         guard purges else { return false }
         return try await exists(name, request.storedConfiguration(), request)
