@@ -147,10 +147,7 @@ extension Problem {
         case .nodeNeeded:
             self.init(.conflict, code, Self.nodeNeededText)
         case .tenantUnknown:
-            self.init(
-                .notFound, code,
-                "the tenant was deleted or is being purged, or it is not configured and "
-                    + "tenancy.unknown is refuse; create it with `apus ctl tenants set`")
+            self.init(.notFound, code, Self.tenantUnknownText)
         case .topicInvalid:
             self.init(
                 .unprocessableContent, code,
@@ -193,6 +190,9 @@ extension Problem {
     private static let nodeNeededText =
         "a range has no majority without the node; restart the node or, if its disk is lost, "
         + "accept the data loss with POST /api/v1/cluster/recover"
+    private static let tenantUnknownText =
+        "the tenant was deleted or is being purged, or it is not configured and tenancy.unknown "
+        + "is refuse; create it with `apus ctl tenants set`"
     private static let lastNodeText =
         "this is the last live node that stores data, or the last that serves clients; no other "
         + "node could take over. Start or undrain another node with the same cluster.role first"
