@@ -88,7 +88,7 @@ struct MisplacedDenialTests {
         let error = #expect(throws: PolicyFileError.self) {
             try MisplacedDenial.refuse(in: more, path: "f", besides: old)
         }
-        #expect(error?.line == 3 && error?.remedy == "move it above line 1, or remove it")
+        #expect(error?.line == 3 && error?.remedy.hasSuffix("move it above line 1") == true)
     }
 
     @Test("a new permission above a stored denial that had an effect is refused")

@@ -57,7 +57,8 @@ package struct MisplacedDenial: Sendable {
         let others = found.dropFirst().prefix(linesShownMax).map { String($0.line) }
         throw PolicyFileError(
             path: path, line: first.line, problem: first.problem,
-            remedy: "move it above line \(first.allowLine), or remove it"
+            remedy: "if line \(first.allowLine) is a deliberate exception, remove this line, which "
+                + "changes nothing; otherwise move it above line \(first.allowLine)"
                 + (others.isEmpty ? "" : "; further such lines: " + others.joined(separator: ", ")))
     }
 
