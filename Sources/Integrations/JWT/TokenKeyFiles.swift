@@ -8,9 +8,8 @@ enum TokenKeyFiles {
     /// A token with a wrong signature is checked against each secret.
     private static let secretsMax = 8
     private static let base64Remedy = "correct it, or remove authentication.jwt.secretEncoding"
-    private static let joiningRemedy =
-        "if the lines are a single secret, write it as one line of base64, and set "
-        + "authentication.jwt.secretEncoding: base64"
+    /// The lengths at which `openssl` and `base64` wrap their output.
+    private static let wrapWidths = [64, 76]
 
     static func read(_ options: JWTConfiguration, warn: (String) -> Void) throws(PolicyFileError)
         -> [TokenKey]
@@ -33,16 +32,46 @@ enum TokenKeyFiles {
             return try onlySecret(bytes, path, encoding, warn: warn)
         }
         let lines = try TextFile.entries(bytes, path: path)
+        // The lines may also be one secret, which must not turn into a refusal of every token.
+        let isWhole = encoding == .plain || isWrapped(lines)
+        let whole = isWhole ? (try? onlySecret(bytes, path, encoding) { _ in }) ?? [] : []
+        do throws(PolicyFileError) {
+            let keys = try secrets(on: lines, path, encoding)
+            warn(
+                "\(path): each line is a secret of its own, unless it begins with #; remove an old "
+                    + "secret when its tokens have expired")
+            return keys + whole
+        } catch {
+            guard encoding == .base64, !whole.isEmpty else { throw error }
+            return whole
+        }
+    }
+
+    private static func isWrapped(_ lines: [TextLine]) -> Bool {
+        wrapWidths.contains { width in
+            lines.dropLast().allSatisfy { $0.text.utf8.count == width && !$0.text.hasSuffix("=") }
+        }
+    }
+
+    private static func secrets(
+        on lines: [TextLine], _ path: String, _ encoding: JWTConfiguration.SecretEncoding
+    ) throws(PolicyFileError) -> [TokenKey] {
         guard (1...secretsMax).contains(lines.count) else {
             throw PolicyFileError(
                 path: path, problem: "has \(lines.count) secrets",
-                remedy: "write 1 to \(secretsMax), one on each line; \(joiningRemedy)")
+                remedy: "write 1 to \(secretsMax), one on each line; \(joiningRemedy(encoding))")
         }
-        let keys = try lines.map { line throws(PolicyFileError) in try secret(on: line, encoding) }
-        warn(
-            "\(path): each line is a secret of its own, except for comments; remove an old secret "
-                + "when its tokens have expired; \(joiningRemedy)")
-        return keys
+        return try lines.map { line throws(PolicyFileError) in try secret(on: line, encoding) }
+    }
+
+    private static func joiningRemedy(_ encoding: JWTConfiguration.SecretEncoding) -> String {
+        let start = "if the lines are a single secret, "
+        return switch encoding {
+        case .base64: start + "join them into one line"
+        case .plain:
+            start + "set authentication.jwt.secretEncoding: base64, and replace them with the "
+                + "output of: printf %s \"$(cat FILE)\" | base64 -w 0"
+        }
     }
 
     private static func secret(on line: TextLine, _ encoding: JWTConfiguration.SecretEncoding)
@@ -56,7 +85,7 @@ enum TokenKeyFiles {
         guard secret.count >= secretBytesMin else {
             throw line.error(
                 "the secret has \(secret.count) bytes, and needs at least \(secretBytesMin)",
-                "write one secret on each line; \(joiningRemedy)")
+                "write one secret on each line; \(joiningRemedy(encoding))")
         }
         return TokenKey(.secret(secret))
     }

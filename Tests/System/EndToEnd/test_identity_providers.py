@@ -3,6 +3,7 @@
 import base64
 import json
 import ssl
+import textwrap
 import time
 
 import harness
@@ -244,7 +245,7 @@ class ProviderTests(ServiceTest):
             exact = saved[:-2] if saved.endswith(b"\r\n") else saved.removesuffix(b"\n")
             self.assertEqual([self.login(password=token(key)) for key in (SECRET, exact)], [0, 0], name)
         binary = b"\xff\xfe" + bytes(range(188, 256))
-        for saved in [binary, base64.b64encode(binary) + b"\r\n", base64.urlsafe_b64encode(binary).rstrip(b"=")]:
+        for saved in [binary, base64.encodebytes(binary), base64.urlsafe_b64encode(binary).rstrip(b"=")]:
             self.use(saved, secretEncoding="plain" if saved == binary else "base64")
             self.assertEqual(self.login(password=token(binary)), 0)
         self.assertEqual(self.login(password=token(saved)), BAD_PASSWORD)
@@ -262,10 +263,17 @@ class ProviderTests(ServiceTest):
         self.assertTrue(client.is_connected())
         self.use(new)
         self.assertEqual(client.wait_closed(), NOT_AUTHORIZED)
-        wrapped = self.cluster.write("wrapped", base64.encodebytes(bytes(range(70))))
-        self.assert_check_fails(
-            "write it as one line of base64", "authentication.order=jwt", "authentication.jwt.secretEncoding=base64",
-            f"authentication.jwt.secretFile={wrapped}")
+
+    def test_a_secret_with_line_breaks_keeps_working_or_fails_the_check(self):
+        for count in (64, 96, 128, 512):
+            secret = bytes(index * 7 % 251 for index in range(count))
+            self.use(textwrap.fill(base64.b64encode(secret).decode(), 64), secretEncoding="base64")
+            self.assertEqual(self.login(password=token(secret)), 0, count)
+        text = f"{SECRET}\n{SECRET[::-1]}"
+        self.use(text + "\n")
+        self.assertEqual(self.login(password=token(text)), 0)
+        short = self.cluster.write("short", f"{SECRET}\nshort\n")
+        self.assert_check_fails("base64 -w 0", "authentication.order=jwt", f"authentication.jwt.secretFile={short}")
 
     def test_public_keys_in_each_form_verify_tokens_and_are_no_secrets(self):
         certificate = self.cluster.certificate()
