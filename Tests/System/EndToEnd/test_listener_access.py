@@ -155,6 +155,12 @@ class OpenPortTests(ListenerTest):
         self.assertLess(self.connect("ann", "tcp").publish("who"), 0x80)
         self.assertIn("listener 'tcp' now ignores the user name", self.node.log)
 
+    def test_the_users_of_a_deleted_tenant_do_not_become_anonymous_clients(self):
+        self.start({"public": self.plain | {"authentication": ["anonymous"]}}, authentication={"order": ["store"]})
+        self.assertEqual(self.node.ctl("tenants", "delete", "acme", "--purge").returncode, 0)
+        self.assertEqual(self.node.login(listener="public", user="acme/bob", password="secret"), NOT_AUTHORIZED)
+        self.connect("ann")
+
     def test_an_exempt_listener_checks_only_the_users_of_other_tenants(self):
         self.start({"public": self.plain | {"authentication": ["anonymous"]}}, self.RULES,
                    authentication={"order": ["store"]})

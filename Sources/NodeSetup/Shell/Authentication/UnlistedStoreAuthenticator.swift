@@ -22,9 +22,14 @@ struct UnlistedStoreAuthenticator: Authenticator {
         _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
     ) -> AuthenticationResult? {
         let isStored = isStoredUser(request)
-        if checksPassword(of: request), isStored || isFileUser(request) {
-            return PasswordMethod(passwords: passwords, stored: isStored ? users : nil)
-                .authenticate(request, completion)
+        if checksPassword(of: request) {
+            if isStored || isFileUser(request) {
+                return PasswordMethod(passwords: passwords, stored: isStored ? users : nil)
+                    .authenticate(request, completion)
+            }
+            if !isAnonymousOnly, let refusal = deletedTenantRefusal(request) {
+                return .refused(refusal)
+            }
         }
         guard isStored else { return inner.authenticate(request, completion) }
         return inner.authenticate(request) { completion(Self.explain($0)) }.map(Self.explain)
@@ -40,6 +45,13 @@ struct UnlistedStoreAuthenticator: Authenticator {
         // its session is bound to that.
         return users.rule.principal(name, request).tenant
             != users.rule.principal("", request).tenant
+    }
+
+    /// The devices of a deleted tenant would otherwise become anonymous clients of another one.
+    private func deletedTenantRefusal(_ request: AuthenticationRequest) -> AuthenticationRefusal? {
+        let tenant = users.rule.principal(request.username ?? "", request).tenant
+        guard users.store.tenants.isDeleted(tenant) else { return nil }
+        return .notAuthorized(StoredDeletedTenant.refusal(for: tenant)).naming(option: "")
     }
 
     private func isFileUser(_ request: AuthenticationRequest) -> Bool {
