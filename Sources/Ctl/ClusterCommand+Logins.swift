@@ -1,4 +1,5 @@
 import APIModel
+import Base
 import CommandLines
 import JSONCoding
 
@@ -18,6 +19,22 @@ extension ClusterCommand {
         @Flag(help: "Return to the defaults. No running node may have a login method.")
         var clear = false
 
+        /// What a cluster with logins begins to do when it activates a version that stores them.
+        static func warnings(after upgrade: JSONView<FinalizedUpgradeBody>, _ client: APIClient)
+            -> [String]
+        {
+            let before = UInt8(upgrade.cell(\.previousVersion)).map(ClusterVersion.init)
+            let after = UInt8(upgrade.cell(\.activeVersion)).map(ClusterVersion.init)
+            guard before?.storesLoginRequirement == false, after?.storesLoginRequirement == true,
+                let state = try? client.send(.get, path).view(LoginRequirementBody.self),
+                state[\.nodesWithLogins]?.list?.isEmpty == false
+            else { return [] }
+            return [
+                "warning: nodes without logins now require an API key too, and refuse anonymous "
+                    + "clients unless their authentication.order names anonymous"
+            ]
+        }
+
         func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
             let state = try client.send(.get, Self.path).view(LoginRequirementBody.self)
             let isRequired = state.isRequired == true
@@ -25,8 +42,11 @@ extension ClusterCommand {
                 let nodes = (state[\.nodesWithLogins]?.list ?? []).compactMap(\.text)
                 let names = nodes.isEmpty ? "none" : nodes.joined(separator: ", ")
                 let verb = isRequired ? "requires" : "does not require"
-                return CtlReport(
-                    json: state, text: "The cluster \(verb) logins. Nodes with logins: \(names).")
+                var text = "The cluster \(verb) logins. Nodes with logins: \(names)."
+                if !isRequired, !nodes.isEmpty {
+                    text += "\nEvery node will require them after 'apus ctl cluster finalize'."
+                }
+                return CtlReport(json: state, text: text)
             }
             _ = try client.send(.delete, Self.path)
             let warning =

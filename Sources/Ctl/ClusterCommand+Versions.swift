@@ -42,7 +42,7 @@ extension ClusterCommand {
             return CtlReport(
                 json: response,
                 text: "The active cluster version is \(word) \(response.cell(\.activeVersion)).",
-                isUnchanged: isUnchanged)
+                notes: LoginRequirement.warnings(after: response, client), isUnchanged: isUnchanged)
         }
     }
 }
