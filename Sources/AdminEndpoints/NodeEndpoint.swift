@@ -9,7 +9,7 @@ import Policy
 enum NodeEndpoint {
     static let routes = [
         Route("GET /api/v1/whoami", .viewer, .anyKey, whoami),
-        Route("POST /api/v1/reload", .operator, .cluster, reload).neededEarly(for: .repair),
+        Route("POST /api/v1/reload", .operator, .cluster, reload),
         Route("GET /api/v1/log-level", .viewer, .cluster, showLogLevel),
         // A high level also silences the audit events.
         Route("PUT /api/v1/log-level", .admin, .cluster, setLogLevel).neededEarly(for: .repair),

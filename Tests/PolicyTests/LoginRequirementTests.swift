@@ -116,6 +116,21 @@ struct LoginRequirementTests {
         #expect(restart().0.isInForce)
     }
 
+    @Test("a node that joins does not carry a saved requirement into another cluster")
+    func otherCluster() throws {
+        let directory = try TemporaryDirectory("logins")
+        let file = try directory.write("7\n", to: "logins")
+        let store = ConfigurationStore()
+        let requirement = LoginRequirement(store)
+        requirement.load(from: directory.path, knowledge: .unknown)
+        try requirement.save()
+        #expect(requirement.isInForce)
+        _ = SystemReplica(store)
+        #expect(!requirement.needsStoring)
+        try requirement.save()
+        #expect(!requirement.isInForce && !requirement.needsStoring && !FileBytes.exists(file))
+    }
+
     @Test(
         "a reload says what a removed option lifts",
         arguments: [

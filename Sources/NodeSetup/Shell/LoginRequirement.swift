@@ -8,7 +8,8 @@ import Policy
 ///   own logins --store--> system --replicate--> each node --save--> file `logins`
 /// ```
 /// The file has the revision of the record. Invariant: only a deletion with a later revision ends a
-/// saved requirement, so neither a restart nor a recovery that loses the record does.
+/// saved requirement, so neither a restart nor a recovery that loses the record does. A node that
+/// joins may have saved it in another cluster, so there it counts only until the node is current.
 ///
 /// Any thread may read it. `LoginRequirementKeeper` does the storing and the saving.
 package final class LoginRequirement: Sendable {
@@ -25,6 +26,8 @@ package final class LoginRequirement: Sendable {
         /// Nil if the node keeps nothing on disk.
         var path: String?
         var knowledge = Knowledge.current
+        /// Whether the file may come from another cluster.
+        var isProvisional = false
     }
 
     private static let ownLoginsCell = 0
@@ -40,8 +43,12 @@ package final class LoginRequirement: Sendable {
     /// Reads what an earlier process has saved. It blocks. Call it once, before the node starts.
     package func load(from directory: String, knowledge: Knowledge) {
         let path = directory + "/logins"
-        start.withLock { $0 = Start(path: path, knowledge: knowledge) }
-        guard FileBytes.exists(path) else { return }
+        let exists = FileBytes.exists(path)
+        start.withLock {
+            $0 = Start(
+                path: path, knowledge: knowledge, isProvisional: exists && knowledge == .unknown)
+        }
+        guard exists else { return }
         // A damaged file counts as newer than any deletion.
         let bytes = (try? FileBytes.read(path, limit: Self.fileBytesMax)) ?? []
         let revision = UInt64(String(decoding: bytes, as: UTF8.self).trimmed)
@@ -70,23 +77,28 @@ package final class LoginRequirement: Sendable {
         guard store.isCurrent else { return false }
         let stored = store.snapshot
         return !stored.requiresLogins && isInForce(with: stored)
+            && (hasOwnLogins || !start.withLock { $0.isProvisional })
     }
 
     private var savedRevision: UInt64 { cells.acquire(Self.savedRevisionCell) }
 
     /// Brings the file up to date. It blocks, and only one thread may call it.
     package func save() throws(FileError) {
-        guard let path = start.withLock({ $0.path }) else { return }
+        let begun = start.withLock { $0 }
+        guard let path = begun.path else { return }
         let (isCurrent, stored) = (store.isCurrent, store.snapshot)
         let (revision, saved) = (stored.revision(of: .loginRequirement), savedRevision)
+        let replacesSaved = begun.isProvisional && isCurrent
         if stored.requiresLogins {
             // After a recovery, the record may have returned with a lower revision.
-            guard revision > saved || revision < saved && isCurrent else { return }
-            try FileBytes.replace(path, with: Array("\(revision)\n".utf8))
-            cells.publish(Self.savedRevisionCell, revision)
-        } else if saved > 0, revision > saved {
+            if revision > saved || revision < saved && isCurrent {
+                try FileBytes.replace(path, with: Array("\(revision)\n".utf8))
+                cells.publish(Self.savedRevisionCell, revision)
+            }
+        } else if saved > 0 && revision > saved || replacesSaved {
             if FileBytes.exists(path) { try Directory.remove(file: path) }
             cells.publish(Self.savedRevisionCell, 0)
         }
+        if replacesSaved { start.withLock { $0.isProvisional = false } }
     }
 }
