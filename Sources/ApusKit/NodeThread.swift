@@ -59,6 +59,7 @@ struct NodeThread {
         lifetime.run(node.handle, drainTimeout: configuration.shutdown.drainTimeout)
         let addresses = node.listeners.map { ($0.name, $0.address.text) }
         for (name, address) in addresses { log.write(.notice, "listener \(name): \(address)") }
+        assembly.awaitLoginRequirement()
         started.resume(returning: .success(Dictionary(addresses) { first, _ in first }))
         node.join()
         log.write(.notice, "stopped")

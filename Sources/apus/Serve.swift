@@ -69,6 +69,7 @@ enum Serve {
             descriptorLimit, requiresLogins: assembly.access.loginRequirement.isInForce)
         admin.control.monitor.start(listeners: report.listeners)
         ServeControl(written, node.handle, assembly, admin.control, log, systemd, reload).start()
+        assembly.awaitLoginRequirement()
         if let readyFile { try write(readyFile, report, node, log) }
         systemd.ready()
         node.join()

@@ -114,10 +114,13 @@ package final class NodeAssembly {
             throw NodeStartError(isInConfiguration: false, description: "cannot start a thread")
         }
         let node = try options.start(at: location, process: process, splitPolicy: splitPolicy)
-        loginKeeper.settle()
         for service in services { service.nodeStarted() }
         return node
     }
+
+    /// Waits a bounded time for the cluster to store that this node has logins. Call it before the
+    /// start is announced, so that the next node to join finds the requirement. Any thread may.
+    package func awaitLoginRequirement() { loginKeeper.settle() }
 
     /// Stops the services and the threads of access control. Call it once, when no loop is running.
     package func stop() {
@@ -142,7 +145,7 @@ package final class NodeAssembly {
                 results.append(report(.reloadFailed(subject: subject, reason: "\(error)")))
             }
         }
-        loginKeeper.settle()
+        awaitLoginRequirement()
         node.setSysTopics(interval: configuration.sysTopicsInterval)
         node.limits.replace(
             with: NodeLimits(
