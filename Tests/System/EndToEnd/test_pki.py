@@ -57,6 +57,8 @@ class PKITest(harness.ClusterTest):
     def presenting(self, *chain, version=ssl.TLSVersion.TLSv1_3):
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode, context.maximum_version = False, ssl.CERT_NONE, version
+        # The system's policy may prefer a curve that takes several times as long.
+        context.set_ecdh_curve("prime256v1")
         context.load_cert_chain(self.cluster.write("chain.pem", pem(chain)), self.key)
         return context
 
@@ -209,6 +211,18 @@ class ConfigurationTests(PKITest):
             done = self.node.ctl("bans", "add", "certificate", sha256(authority))
             self.assertEqual(done.returncode, 1)
             self.assertIn("remove the CA from the listener's authorities", done.stderr)
+
+    def test_a_ban_file_stops_the_delayed_messages_of_a_certificate(self):
+        self.reload(self.chain)
+        self.assertEqual(self.node.ctl("tenants", "set", "default", "ExtendedTopics=true").returncode, 0)
+        stolen, spare = self.issuing.issue("stolen"), self.issuing.issue("spare")
+        door, thief = self.attempt("door", self.presenting(spare)), self.attempt("thief", self.presenting(stolen))
+        door.subscribe("door")
+        self.assertEqual([thief.publish("$delayed/5/door", "open"), door.publish("$delayed/5/door", "close")], [0, 0])
+        self.addCleanup(self.bans.write_text, "")
+        self.bans.write_text(f"certificate {sha256(stolen)}\n")
+        self.reload(self.chain)
+        self.assertEqual(door.receive(harness.PATIENCE_SECONDS).payload, b"close")
 
     def test_a_ban_file_and_its_import_ban_a_certificate(self):
         self.reload(self.chain)
