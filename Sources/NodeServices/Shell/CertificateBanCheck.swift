@@ -22,15 +22,19 @@ package struct CertificateBanCheck {
     /// Whether the certificate is certainly a CA's, and no self-signed device's.
     package func isAuthority(_ fingerprint: CertificateFingerprint) -> Bool {
         let role = roles[fingerprint.bytes]
-        return role == .authority || role != .device && tenants.names(fingerprint)
+        return role == .authority || role == nil && tenants.names(fingerprint)
     }
 
     /// Names the remedy if the certificate is or may be a CA's.
     package func problem(of fingerprint: CertificateFingerprint) -> String? {
-        guard isAuthority(fingerprint) || roles[fingerprint.bytes] == .either else { return nil }
-        return "\(fingerprint) is the certificate of a CA, and a ban does not keep out its "
-            + "clients; remove the CA from the listener's authorities, or revoke it with a CRL of "
-            + "the CA above it"
+        let isCertain = isAuthority(fingerprint)
+        guard isCertain || roles[fingerprint.bytes] == .either else { return nil }
+        let subject =
+            isCertain
+            ? "\(fingerprint) is the certificate of a CA, and"
+            : "\(fingerprint) is in a listener's authorities, and if it is the certificate of a CA,"
+        return subject + " a ban does not keep out its clients; remove the CA from the listener's "
+            + "authorities, or revoke it with a CRL of the CA above it"
     }
 
     /// The warnings about the bans of `authentication.banFile`.
