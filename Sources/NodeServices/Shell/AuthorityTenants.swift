@@ -23,10 +23,12 @@ package struct AuthorityTenants: Sendable {
 
     func names(_ fingerprint: CertificateFingerprint) -> Bool { tenants[fingerprint.bytes] != nil }
 
-    /// Throws unless each mapped CA has one tenant, at every listener that trusts it.
-    func check(_ listings: [Listing]) throws(TLSError) {
+    /// Throws unless each mapped CA has one tenant, at every listener that trusts it. `former`
+    /// are the certificates before a reload: replacing a mapped one with its renewal must not move
+    /// the CA's clients to the tenant of the CA above it.
+    func check(_ listings: [Listing], former: [ListedAuthority] = []) throws(TLSError) {
         var mapped: [AuthorityIdentity: (fingerprint: [UInt8], tenant: TenantName)] = [:]
-        for authority in listings.flatMap(\.authorities) {
+        for authority in former + listings.flatMap(\.authorities) {
             guard let tenant = tenants[authority.fingerprint] else { continue }
             let other = mapped.updateValue(
                 (authority.fingerprint, tenant), forKey: authority.identity)

@@ -27,6 +27,7 @@ package final class CertificateStore {
     /// The secrets of all listeners' session tickets.
     package let ticketSecrets = TLSTicketSecrets()
     private var expiries: [TLSContext.Expiry] { contexts.flatMap(\.current.expiries) }
+    private var authorities: [ListedAuthority] { contexts.flatMap(\.current.clientAuthorities) }
     /// Warnings for the operator about the certificates currently in use.
     package var warnings: [String] {
         contexts.flatMap(\.current.warnings) + tenants.warnings(listings(contexts.map(\.current)))
@@ -34,7 +35,7 @@ package final class CertificateStore {
 
     /// Judges bans by the CAs currently in use.
     package var banCheck: CertificateBanCheck {
-        CertificateBanCheck(contexts.flatMap(\.current.clientAuthorities), tenants)
+        CertificateBanCheck(authorities, tenants)
     }
 
     /// Loads the files of every TLS listener.
@@ -130,7 +131,7 @@ package final class CertificateStore {
                     TLSServerOptions(changed[index].listener),
                     ticketKeys: changed[index].ticketKeys))
         }
-        try tenants.check(listings(fresh))
+        try tenants.check(listings(fresh), former: authorities)
         self.tenants = tenants
         entries = changed
         for (entry, context) in zip(entries, fresh) { entry.contexts.replace(with: context) }
@@ -146,7 +147,7 @@ package final class CertificateStore {
                 let options = try TLSServerOptions(entry.listener)
                 var all = contexts.map(\.current)
                 all[index] = try .server(options, ticketKeys: entry.ticketKeys)
-                try tenants.check(listings(all))
+                try tenants.check(listings(all), former: authorities)
                 entry.contexts.replace(with: all[index])
                 entries[index].files = files
                 isAnyRenewed = true

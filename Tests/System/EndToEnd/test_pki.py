@@ -188,16 +188,35 @@ class ConfigurationTests(PKITest):
             self.assertIn(words, done.stderr)
         self.assertNotIn("CRL", self.check(self.chain, [revoke(days=pki.EXPIRED), revoke(number=2)]).stderr)
 
-    def test_two_tenants_for_one_ca_are_an_error_and_are_not_applied(self):
+    def test_a_reload_moves_no_ca_to_another_tenant_by_mistake(self):
         renewed = self.root.certify(self.issuing)
         tenants = {sha256(self.chain[0]): "operator", sha256(self.chain[1]): "north"}
         self.assertIn("add the certificate to authorities", self.check([self.chain[0], renewed], (), tenants).stderr)
         self.reload([renewed, *self.chain], (), tenants)
         done = self.check([renewed, *self.chain], (), tenants | {sha256(renewed): "south"})
         self.assertRegex(done.stderr, "error: tenancy.map: .* one CA .*; give both the same tenant")
+        stolen = self.issuing.issue("stolen")
+        thief = self.attempt("thief", self.presenting(stolen))
+        self.addCleanup(self.bans.write_text, "")
+        self.bans.write_text(f"certificate {sha256(stolen)}\n")
         self.assertIn("give both the same tenant", self.node.api("POST", "/reload").text)
-        with self.attempt("pump", self.presenting(self.issuing.issue("pump"))):
-            self.assertEqual(self.node.api("GET", "/sessions/pump?tenant=north").status, 200)
+        thief.wait_closed()
+        self.configure([self.chain[0], renewed], (), tenants)
+        self.assertIn(f"map {sha256(renewed)} to 'north' too", self.node.api("POST", "/reload").text)
+        self.attempt("pump", self.presenting(self.issuing.issue("pump")))
+        self.assertEqual(self.node.api("GET", "/sessions/pump?tenant=north").status, 200)
+
+    def test_a_mapped_self_signed_device_can_be_banned(self):
+        own = Authority("pump", has_key_ids=False)
+        own.key = pki.DEVICE_KEY
+        # `openssl req -x509` makes such a certificate.
+        certificate = own.sign(own.name, own.key, pki.VALID, [x509.BasicConstraints(True, None)])
+        self.reload([certificate], (), {sha256(certificate): "north"})
+        device = self.attempt("self-signed", self.presenting(certificate))
+        done = self.node.ctl("bans", "add", "certificate", sha256(certificate))
+        self.assertIn("Disconnected: self-signed (north).", done.stdout)
+        self.assertIn("if it is the certificate of a CA", done.stderr)
+        device.wait_closed()
 
     def test_a_ban_names_its_connections_and_refuses_a_ca(self):
         self.reload(self.chain)

@@ -15,6 +15,17 @@ extension NodeAssembly {
         if isAnyRenewed { _ = applyCertificates(node) }
     }
 
+    /// Throws if `tenancy.map` contradicts the CA files. As with a broken file of access control,
+    /// only revocations take effect then.
+    func adoptAuthorityTenants(_ configuration: Configuration) throws(TLSError) {
+        do {
+            try certificates.adopt(AuthorityTenants(configuration.tenancy.rule))
+        } catch {
+            access.reloadRevocations(configuration)
+            throw error
+        }
+    }
+
     /// Logs the certificates in the ban file whose bans keep nobody out.
     func reviewCertificateBans(_ configuration: Configuration) {
         let bans = access.inspector.fileBans
