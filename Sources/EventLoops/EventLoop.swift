@@ -59,6 +59,7 @@ package final class EventLoop {
     let fabric: MailFabric
     let poller: Poller
     let tls: TLSEngine
+    var certificateWalk = CertificateWalk()
     /// Behind a pointer for the same reason as `state`.
     let handshakes: UnsafeMutablePointer<HandshakeSchedule>
     /// The CPU clock of the loop's own thread.
@@ -214,7 +215,7 @@ package final class EventLoop {
         }
         if pendingSignals.contains(.connections) { handle.takeConnections().forEach(adopt) }
         if pendingSignals.contains(.open) { openListeners() }
-        if pendingSignals.contains(.recheck) { recheckCertificates(from: 0) }
+        if pendingSignals.contains(.recheck) { beginCertificateRecheck() }
         if pendingSignals.contains(.drain), !isDraining {
             isDraining = true
             closeListeners { !$0.isAlwaysOpen }
@@ -256,7 +257,7 @@ package final class EventLoop {
             case .handler: handler?.fired(due.token)
             case .connection: connectionDeadline(ConnectionID(rawValue: due.token))
             case .accept: resumeAccepting(Int(due.token))
-            case .certificates: recheckCertificates(from: Int32(due.token))
+            case .certificates: recheckCertificates()
             case nil: invariant(false, "timer of unknown kind \(due.kind)")
             }
         }

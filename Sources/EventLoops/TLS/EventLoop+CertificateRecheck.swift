@@ -3,27 +3,35 @@ import Base
 /// Disconnects clients whose certificates a reload has revoked.
 ///
 /// Parsing and verifying a chain takes up to a millisecond, so the loop walks its connection table
-/// in slices. A timer carries the index at which the next slice starts.
+/// in slices. A pause follows each slice, because a message and its response take several turns,
+/// and must not wait for a slice in each of them.
 extension EventLoop {
-    /// The maximum number of chains verified, and of connections examined, in one slice.
-    private static var verificationsPerSlice: Int { 4 }
-    private static var connectionsPerSlice: Int32 { 4_096 }
+    /// A slice ends with the first verification that completes after this time.
+    private static var recheckSlice: Duration { .milliseconds(1) }
+    private static var recheckPause: Duration { .milliseconds(1) }
+    private static var connectionsPerSlice: Int { 4_096 }
 
-    func recheckCertificates(from start: Int32) {
-        let end = min(table.highWater, start + Self.connectionsPerSlice)
-        var budget = Self.verificationsPerSlice
-        var index = start
-        while index < end, budget > 0 {
+    func beginCertificateRecheck() {
+        let hasTimer = certificateWalk.isRunning
+        certificateWalk.begin()
+        if !hasTimer { recheckCertificates() }
+    }
+
+    /// Runs one slice.
+    func recheckCertificates() {
+        let end = Self.clock + Self.recheckSlice
+        for _ in 0..<Self.connectionsPerSlice {
+            guard let index = certificateWalk.takeCell(of: table.highWater) else { return }
             let record = table[index]
             let isOpen = record.pointee.flags.intersection([.live, .closing]) == .live
-            if isOpen, record.pointee.stage == .sealed, recheckCertificate(index) != .notNeeded {
-                budget -= 1
+            if isOpen, record.pointee.stage == .sealed, recheckCertificate(index) != .notNeeded,
+                Self.clock >= end
+            {
+                break
             }
-            index += 1
         }
-        guard index < table.highWater else { return }
         _ = timers.schedule(
-            at: now + .milliseconds(1), token: UInt64(index), kind: TimerKind.certificates.rawValue)
+            at: Self.clock + Self.recheckPause, token: 0, kind: TimerKind.certificates.rawValue)
     }
 
     /// Checks one open connection at once. Returns false if that has closed it.
