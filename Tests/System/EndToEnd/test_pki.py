@@ -188,6 +188,12 @@ class ConfigurationTests(PKITest):
             self.assertIn(words, done.stderr)
         self.assertNotIn("CRL", self.check(self.chain, [revoke(days=pki.EXPIRED), revoke(number=2)]).stderr)
 
+    def test_check_warns_of_a_cross_certificate_from_an_expired_root(self):
+        old = Authority("Old")
+        crossed = [old.certify(old, pki.EXPIRED), old.certify(self.issuing)]
+        self.assertIn("(CN=Issuing) are first listed with", self.check(crossed + self.chain).stderr)
+        self.assertNotIn("first listed", self.check(self.chain + crossed).stderr)
+
     def test_a_reload_moves_no_ca_to_another_tenant_by_mistake(self):
         renewed = self.root.certify(self.issuing)
         tenants = {sha256(self.chain[0]): "operator", sha256(self.chain[1]): "north"}

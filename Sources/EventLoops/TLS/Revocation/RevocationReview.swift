@@ -1,7 +1,7 @@
 import Base
 import COpenSSL
 
-/// Finds what an operator must know about a listener's CRLs before clients connect.
+/// Finds what an operator must know about a listener's CAs and CRLs before clients connect.
 struct RevocationReview {
     /// Days before a CRL's `nextUpdate` from which its expiry is reported.
     private static let noticeDays = 7
@@ -24,6 +24,7 @@ struct RevocationReview {
             }
         }
         if !index.listed.isEmpty { review(authorities, index) }
+        reviewCrossCertificates(authorities)
         warnings.sort()
         expiries.sort { ($0.path, $0.at) < ($1.path, $1.at) }
     }
@@ -73,7 +74,7 @@ struct RevocationReview {
         let effect =
             list.isDelta
             ? "and later revocations may be missing from this delta"
-            : "so all clients of its CA are refused"
+            : "so the clients that it covers are refused"
         if list.dateError == X509_V_ERR_CRL_HAS_EXPIRED {
             warnings.append("\(list.path): the CRL has expired, \(effect); renew it and reload")
         } else if list.dateError != nil, !list.isDelta {
@@ -109,6 +110,21 @@ struct RevocationReview {
             partlyRevoked, in: authorities,
             "have both a revoked certificate and another, and either may decide for their clients",
             "remove the revoked certificate, or revoke all of them")
+    }
+
+    /// OpenSSL follows a CA's first unexpired certificate, even if that leads to an expired root.
+    private mutating func reviewCrossCertificates(_ authorities: AuthorityFile) {
+        let unexpired = Dictionary(
+            grouping: authorities.entries.filter {
+                X509_cmp_current_time(X509_get0_notAfter($0.certificate)) > 0
+            }, by: \.facts.identity)
+        let blocked = unexpired.values.filter { entries in
+            entries.count > 1 && entries[0].parent.map { unexpired[$0] == nil } == true
+        }
+        warn(
+            blocked.map { $0[0].facts.subject }, in: authorities,
+            "are first listed with a certificate from an expired CA, so their clients are refused",
+            "remove that certificate")
     }
 
     private mutating func warn(
