@@ -57,6 +57,8 @@ class PKITest(harness.ClusterTest):
     def presenting(self, *chain, version=ssl.TLSVersion.TLSv1_3):
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode, context.maximum_version = False, ssl.CERT_NONE, version
+        # The system's policy may prefer a curve that takes several times as long.
+        context.set_ecdh_curve("prime256v1")
         context.load_cert_chain(self.cluster.write("chain.pem", pem(chain)), self.key)
         return context
 
@@ -186,16 +188,41 @@ class ConfigurationTests(PKITest):
             self.assertIn(words, done.stderr)
         self.assertNotIn("CRL", self.check(self.chain, [revoke(days=pki.EXPIRED), revoke(number=2)]).stderr)
 
-    def test_two_tenants_for_one_ca_are_an_error_and_are_not_applied(self):
+    def test_check_warns_of_a_cross_certificate_from_an_expired_root(self):
+        old = Authority("Old")
+        crossed = [old.certify(old, pki.EXPIRED), old.certify(self.issuing)]
+        self.assertIn("(CN=Issuing) are first listed with", self.check(crossed + self.chain).stderr)
+        self.assertNotIn("first listed", self.check(self.chain + crossed).stderr)
+
+    def test_a_reload_moves_no_ca_to_another_tenant_by_mistake(self):
         renewed = self.root.certify(self.issuing)
         tenants = {sha256(self.chain[0]): "operator", sha256(self.chain[1]): "north"}
         self.assertIn("add the certificate to authorities", self.check([self.chain[0], renewed], (), tenants).stderr)
         self.reload([renewed, *self.chain], (), tenants)
         done = self.check([renewed, *self.chain], (), tenants | {sha256(renewed): "south"})
         self.assertRegex(done.stderr, "error: tenancy.map: .* one CA .*; give both the same tenant")
+        stolen = self.issuing.issue("stolen")
+        thief = self.attempt("thief", self.presenting(stolen))
+        self.addCleanup(self.bans.write_text, "")
+        self.bans.write_text(f"certificate {sha256(stolen)}\n")
         self.assertIn("give both the same tenant", self.node.api("POST", "/reload").text)
-        with self.attempt("pump", self.presenting(self.issuing.issue("pump"))):
-            self.assertEqual(self.node.api("GET", "/sessions/pump?tenant=north").status, 200)
+        thief.wait_closed()
+        self.configure([self.chain[0], renewed], (), tenants)
+        self.assertIn(f"map {sha256(renewed)} to 'north' too", self.node.api("POST", "/reload").text)
+        self.attempt("pump", self.presenting(self.issuing.issue("pump")))
+        self.assertEqual(self.node.api("GET", "/sessions/pump?tenant=north").status, 200)
+
+    def test_a_mapped_self_signed_device_can_be_banned(self):
+        own = Authority("pump", has_key_ids=False)
+        own.key = pki.DEVICE_KEY
+        # `openssl req -x509` makes such a certificate.
+        certificate = own.sign(own.name, own.key, pki.VALID, [x509.BasicConstraints(True, None)])
+        self.reload([certificate], (), {sha256(certificate): "north"})
+        device = self.attempt("self-signed", self.presenting(certificate))
+        done = self.node.ctl("bans", "add", "certificate", sha256(certificate))
+        self.assertIn("Disconnected: self-signed (north).", done.stdout)
+        self.assertIn("if it is the certificate of a CA", done.stderr)
+        device.wait_closed()
 
     def test_a_ban_names_its_connections_and_refuses_a_ca(self):
         self.reload(self.chain)
@@ -209,6 +236,18 @@ class ConfigurationTests(PKITest):
             done = self.node.ctl("bans", "add", "certificate", sha256(authority))
             self.assertEqual(done.returncode, 1)
             self.assertIn("remove the CA from the listener's authorities", done.stderr)
+
+    def test_a_ban_file_stops_the_delayed_messages_of_a_certificate(self):
+        self.reload(self.chain)
+        self.assertEqual(self.node.ctl("tenants", "set", "default", "ExtendedTopics=true").returncode, 0)
+        stolen, spare = self.issuing.issue("stolen"), self.issuing.issue("spare")
+        door, thief = self.attempt("door", self.presenting(spare)), self.attempt("thief", self.presenting(stolen))
+        door.subscribe("door")
+        self.assertEqual([thief.publish("$delayed/5/door", "open"), door.publish("$delayed/5/door", "close")], [0, 0])
+        self.addCleanup(self.bans.write_text, "")
+        self.bans.write_text(f"certificate {sha256(stolen)}\n")
+        self.reload(self.chain)
+        self.assertEqual(door.receive(harness.PATIENCE_SECONDS).payload, b"close")
 
     def test_a_ban_file_and_its_import_ban_a_certificate(self):
         self.reload(self.chain)
