@@ -52,7 +52,8 @@ package struct WebhookConfiguration: Equatable, Sendable {
         .automaticDuration(
             "webhooks.retryTime", \.webhooks.retryTime, .zero...(.seconds(604_800)), .reload,
             "How long a failed batch is retried before it is discarded. With `auto`, that is 1h, "
-                + "not counting the time without a connection or with status 429, 502, 503 or 504."),
+                + "not counting the time without a connection or with status 429, 502, 503 or "
+                + "504."),
         .bytes(
             "webhooks.queueBytes", \.webhooks.queueBytes, 4_096...(1 << 36), .reload,
             "Memory for the events that wait for one URL. Beyond it, the tenant with the most "
