@@ -42,7 +42,7 @@ class BacklogChangeTests(harness.ClusterTest):
     def test_a_bridge_sends_its_backlog_with_the_old_prefixes(self):
         def bridge(local, remote):
             return {"topics": [local + "#"],
-                    "mqtt": {"address": self.node.tcp, "localPrefix": local, "remotePrefix": remote}}
+                    "mqtt": {"address": self.node.listeners["tcp"], "localPrefix": local, "remotePrefix": remote}}
 
         reader = self.connect(self.node)
         reader.subscribe("far/#")
@@ -83,5 +83,5 @@ class BacklogChangeTests(harness.ClusterTest):
         refusal = self.node.ctl("groups", "delete", "jobs")
         self.assertEqual(refusal.returncode, 1)
         self.assertRegex(refusal.stderr, "drops its 3 messages.*--purge")
-        self.assertEqual(self.node.api("GET", "/groups/jobs").json["queuedMessages"], 3)
+        self.assertEqual(self.node.api("GET", "/groups/jobs").json["status"]["queuedMessages"], 3)
         self.assertEqual(self.node.ctl("groups", "delete", "jobs", "--purge").returncode, 0)
