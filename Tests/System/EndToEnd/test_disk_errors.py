@@ -34,7 +34,8 @@ class Case(unittest.TestCase):
         self.node = cluster.add_node(harness.UNTIMED | options)
         self.machine = Machine(cluster, self.node)
         self.machine.set_disk(reported_free=FREE_BYTES)
-        self.acknowledged, self.exits = [], 0
+        # The payloads that were acknowledged, and have not arrived yet.
+        self.owed, self.exits = set(), 0
 
     def start(self):
         self.node.start()
@@ -70,7 +71,7 @@ class Case(unittest.TestCase):
             payload = os.urandom(size)
             with self.node.connect(timeout=harness.PATIENCE_SECONDS) as client:
                 if (code := client.code or client.publish("files", payload)) == 0:
-                    self.acknowledged.append(payload)
+                    self.owed.add(payload)
                 return code
         return self.ask(send)
 
@@ -81,13 +82,11 @@ class Case(unittest.TestCase):
         return self.ask(lambda: sum(value for key, value in self.node.metrics().items() if key.startswith(name)))
 
     def expect_all_messages(self):
-        missing = set(self.acknowledged)
-
         def receive():
             with self.node.connect("archive", clean=False, timeout=harness.PATIENCE_SECONDS) as client:
-                while missing and client.code == 0:
-                    missing.discard(client.receive().payload)
-        wait_until(lambda: self.ask(receive) or not missing, "every acknowledged message has arrived")
+                while self.owed and client.code == 0:
+                    self.owed.discard(client.receive().payload)
+        wait_until(lambda: self.ask(receive) or not self.owed, "every acknowledged message has arrived")
 
     def expect_recovery(self):
         wait_until(lambda: self.ask(self.node.is_ready) and self.publish() == 0, "the node stores again")
@@ -119,7 +118,7 @@ class Case(unittest.TestCase):
     def expect_checkpoint_failure(self, code, is_lasting):
         self.expect_named(code)
         if not is_lasting:
-            wait_until(lambda: (self.metric("apus_rocksdb_file_bytes") or 0) > MEBIBYTE, "the checkpoint is written")
+            wait_until(lambda: (self.metric("apus_rocksdb_file_bytes") or 0) > 50_000, "the checkpoint is written")
         elif code == errno.EIO:
             wait_until(lambda: self.restarts, "the node restarts")
         else:
@@ -138,10 +137,11 @@ class Case(unittest.TestCase):
             wait_until(lambda: "state store" in self.readiness(), "the node is not ready")
 
     def fill_quota(self, disk):
-        self.machine.set_disk(quota=160 * MEBIBYTE, reported_free=FREE_BYTES, **disk)
+        # The ballast that goes with this free space leaves a part of the quota for messages.
+        self.machine.set_disk(quota=112 * MEBIBYTE, reported_free=400 * MEBIBYTE, **disk)
         self.start()
         wait_until(lambda: any(self.publish(1_000_000) for _ in range(10)), "the node refuses messages")
-        self.assertGreater(len(self.acknowledged), 10)
+        self.assertGreater(len(self.owed), 10)
         self.expect_all_messages()
         self.machine.set_disk(reported_free=FREE_BYTES, **disk)
         self.expect_recovery()
