@@ -43,6 +43,21 @@ struct BallastTests {
         let second = try DataDirectory(path, newNode: NodeID(1), process: 2)
         #expect(second.identity.epoch == LivenessEpoch(2) && second.ballast.bytes == 0)
     }
+
+    @Test("without a ballast, a directory takes the room of an unfinished compaction")
+    func opensWithoutBallast() throws {
+        let disk = try #require(try SmallDisk(bytes: 32 << 20))
+        let path = disk.path + "/data"
+        _ = try DataDirectory(path, newNode: NodeID(1), process: 1)
+        let (key, value): ([UInt8], [UInt8]) = ([1], [2])
+        try RocksStateStore(path + "/state").ingest { $0.put(key.span.bytes, value.span.bytes) }
+        let unfinished = path + "/state/000999.sst"
+        try Data(count: 16 << 20).write(to: URL(fileURLWithPath: unfinished))
+        try disk.fill()
+        let directory = try DataDirectory(path, newNode: NodeID(1), process: 2)
+        #expect(!FileBytes.exists(unfinished))
+        #expect(try RocksStateStore(directory.statePath).get(key) == value)
+    }
 }
 
 extension SmallDisk {

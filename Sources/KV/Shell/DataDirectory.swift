@@ -68,7 +68,9 @@ package final class DataDirectory: Sendable {
         self.quota = quota
         // A crash must not leave a file in a directory that has no format yet.
         if !isNew { quota.measureAtStart() }
-        Ballast(in: path, quota: quota).makeRoom(for: FullDiskLimits.freeBytesMin)
+        if !Ballast(in: path, quota: quota).makeRoom(for: FullDiskLimits.freeBytesMin) {
+            RocksStateStore.removeUnusedTables(path + "/state")
+        }
         do throws(FileError) {
             try lock.truncate(to: 0)
             try lock.write(Array("\(process)\n".utf8), at: 0)

@@ -293,6 +293,8 @@ package final class NodeStore: RangeSource, Sendable {
             let doing = "a checkpoint cannot be written"
             if error.kind == .corruption { repair.fail(doing, error) }
             if error.kind == .full { directory.ballast.delete() }
+            // The next attempt must not set off a compaction that exceeds the quota.
+            if error.isQuota { compactions.review(freeBytes: 0) }
             if hasFailed {
                 watch.recordCheckpoint(error: error)
             } else {

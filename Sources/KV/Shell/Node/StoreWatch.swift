@@ -8,7 +8,8 @@ import Base
 /// ```
 /// RocksDB stops for good after most errors of a compaction, also after an exceeded quota, and
 /// reports that only to the next write. A checkpoint that merely lacks room needs no restart. The
-/// file `restarts` counts the restarts in a row. The watch also keeps the `DiskQuota` current.
+/// length of the file `restarts` counts the restarts in a row, which needs no free block. The watch
+/// also keeps the `DiskQuota` current.
 ///
 /// It has a thread of its own, for which at most one review waits.
 final class StoreWatch: @unchecked Sendable {
@@ -41,10 +42,8 @@ final class StoreWatch: @unchecked Sendable {
         self.repair = repair
         self.options = options
         counterPath = options.directory.path + "/restarts"
-        let text = String(
-            decoding: (try? FileBytes.read(counterPath, limit: 64)) ?? [], as: UTF8.self)
-        rule = StoreRestartRule(
-            restarts: Int(UInt32(text.prefix { $0 != "\n" }) ?? 0), start: options.now())
+        let restarts = (try? OpenFile(counterPath, for: .reading).size()) ?? 0
+        rule = StoreRestartRule(restarts: restarts, start: options.now())
     }
 
     /// Takes the error with which a checkpoint has failed again, or nil once it is written.
@@ -77,22 +76,25 @@ final class StoreWatch: @unchecked Sendable {
         }
         // The next process must know of the quota, or it would begin the same compaction.
         if disk.quota.isSuspected, isCompactionIdle { disk.quota.measure() }
-        let hasRoom =
-            !disk.quota.isSuspected && disk.ballast.makeRoom(for: FullDiskLimits.freeBytesMin)
+        let hasRoom = !disk.quota.isSuspected && hasRoomToStart
         if rule.isDue(after: error, hasRoom: hasRoom, at: options.now()) { restart(after: error) }
+    }
+
+    /// A start also gets the room that the failed compaction has taken.
+    private var hasRoomToStart: Bool {
+        let unused = state.unusedTables.reduce(0) { $0 + FileBytes.allocatedSize(of: $1) }
+        return unused >= FullDiskLimits.freeBytesMin
+            || disk.ballast.makeRoom(for: FullDiskLimits.freeBytesMin)
     }
 
     /// Only the first restart in a row keeps the process. A supervisor must see the further ones.
     private func restart(after error: StoreError) {
-        do throws(FileError) {
-            try FileBytes.replace(counterPath, with: Array("\(rule.restarts + 1)\n".utf8))
-        } catch {
-            // A start could not write either.
-            if error.cause == .full { return }
-        }
+        let count = rule.restarts + 1
+        let isCounted = (try? OpenFile(counterPath, for: .locking).truncate(to: count)) != nil
         let reason = "the state store cannot go on (\(error))"
-        guard rule.restarts == 0, FileBytes.exists(counterPath), let restart = options.restart
-        else { exitProcess(because: reason) }
+        guard isCounted, count == 1, let restart = options.restart else {
+            exitProcess(because: reason)
+        }
         restart(reason)
     }
 

@@ -78,7 +78,10 @@ final class CompactionThread: @unchecked Sendable {
     }
 
     private func chooseAutomatic() {
-        let fits = !directory.quota.exists || hasRoom(for: largestStep + Self.unreviewedBytes)
+        let quota = directory.quota
+        let fits =
+            !quota.isSuspected
+            && (!quota.exists || hasRoom(for: largestStep + Self.unreviewedBytes))
         if fits != isAutomatic, (try? state.setAutomaticCompactions(fits)) != nil {
             isAutomatic = fits
         }

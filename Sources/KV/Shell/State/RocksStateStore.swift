@@ -73,6 +73,28 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         }
     }
 
+    /// Removes what a failed or interrupted compaction has written. RocksDB does that only after it
+    /// has opened, for which it needs room. Must not be called while a store is open at `path`.
+    static func removeUnusedTables(_ path: String) {
+        for file in (try? RocksStateStore(readOnly: path))?.unusedTables ?? [] {
+            try? Directory.remove(file: file)
+        }
+    }
+
+    /// The paths of the table files that are not part of the database.
+    var unusedTables: [String] {
+        let files: OpaquePointer = rocksdb_livefiles(database)
+        defer { rocksdb_livefiles_destroy(files) }
+        // RocksDB's names begin with a slash.
+        let used = Set(
+            (0..<rocksdb_livefiles_count(files)).map {
+                String(cString: rocksdb_livefiles_name(files, $0)).drop { $0 == "/" }
+            })
+        let names = (try? Directory.names(in: path)) ?? []
+        return names.filter { $0.hasSuffix(".sst") && !used.contains($0[...]) }
+            .map { path + "/" + $0 }
+    }
+
     package var metrics: RocksMetrics {
         func property(_ name: String) -> UInt64 {
             var value: UInt64 = 0
