@@ -23,7 +23,7 @@ FREE_BYTES = 900 * MEBIBYTE
 
 def wait_until(condition, what):
     """Polls slowly, because so many cases share the cores."""
-    harness.wait_until(lambda: condition() or time.sleep(0.3), what)
+    return harness.wait_until(lambda: condition() or time.sleep(0.3), what)
 
 
 class Case(unittest.TestCase):
@@ -140,7 +140,8 @@ class Case(unittest.TestCase):
         # The ballast that goes with this free space leaves a part of the quota for messages.
         self.machine.set_disk(quota=112 * MEBIBYTE, reported_free=400 * MEBIBYTE, **disk)
         self.start()
-        wait_until(lambda: any(self.publish(1_000_000) for _ in range(10)), "the node refuses messages")
+        while wait_until(lambda: {self.publish(1_000_000)} - {None}, "the node answers") == {0}:
+            self.assertLess(len(self.owed), 120, "the node stores more than its quota")
         self.assertGreater(len(self.owed), 10)
         self.expect_all_messages()
         self.machine.set_disk(reported_free=FREE_BYTES, **disk)
