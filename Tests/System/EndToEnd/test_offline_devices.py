@@ -41,7 +41,7 @@ class OfflineDeviceTests(harness.ClusterTest):
     def test_the_log_names_the_topic_of_an_expired_message(self):
         self.leave("door")
         self.node.api("POST", "/publish", {"topic": "commands/door", "messageExpiryInterval": 1})
-        wait_until(lambda: any("a message on 'commands/door' expired" in node.log for node in self.nodes))
+        wait_until(lambda: "reason='expired' dropCount=1 detail='topic commands/door'" in self.node.log)
 
     def test_a_copy_spares_a_retained_message_from_elsewhere(self):
         def copy(**states):

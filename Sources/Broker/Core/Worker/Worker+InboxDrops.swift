@@ -108,7 +108,6 @@ extension InboxDroppedMessage {
     fileprivate var expiryCause: EventCause? {
         guard !topic.isEmpty else { return nil }
         let name = String(decoding: topic, as: UTF8.self)
-        let subject = count == 1 ? "a message" : "\(count) messages, the oldest"
-        return EventCause("\(subject) on '\(name)'\(count == 1 ? "" : ",") expired in the queue")
+        return EventCause(count == 1 ? "topic \(name)" : "the oldest has the topic \(name)")
     }
 }
