@@ -89,11 +89,14 @@ struct NodeRequestTests {
 
     @Test(
         "a message that only an offline session would get at QoS 0 is reported as dropped",
-        arguments: [(QoS.atMostOnce, QoS.atLeastOnce), (.atLeastOnce, .atMostOnce)])
-    func dropped(published: QoS, subscribed: QoS) {
+        arguments: [
+            (QoS.atMostOnce, QoS.atLeastOnce, "t"), (.atLeastOnce, .atMostOnce, "t"),
+            (.atMostOnce, .atLeastOnce, "$oshare/g/t"),
+        ])
+    func dropped(published: QoS, subscribed: QoS, filter: String) {
         let (rig, admin, clients) = serving(4)
         let request = publish("t", "x", qos: published) { $0.publisher = AdminMessage.apiPublisher }
-        let asked = clients[2].subscribe(["t"], qos: subscribed)
+        let asked = clients[2].subscribe([filter], qos: subscribed)
         #expect(rig.settle(clients) { clients[2].responses[asked] != nil })
         #expect(admin.ask(request, while: clients) == .published(.delivered))
         #expect(rig.settle(clients) { clients[2].received.count == 1 })

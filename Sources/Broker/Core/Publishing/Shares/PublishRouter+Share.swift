@@ -262,6 +262,10 @@ extension PublishRouter {
         returned?.memberIncarnation = member.incarnation
         storeShared(
             &message, plan.receiver(member, inbox: name), source, &progress, returning: returned)
+        // The result of such an insert names no group. If the member takes the message, that shows.
+        if returned == nil, let tracker = progress.tracker, origin.learnsOfDrops {
+            trackers[tracker].pointee.missedGroups += 1
+        }
     }
 
     private func storeShared(
