@@ -96,7 +96,10 @@ final class SlowMemberWorkload: Workload {
         return successor.isConnected
     }
 
-    var isSettled: Bool { hasEnded && shop.actor.isSettled && other?.actor.isSettled == true }
+    var isSettled: Bool {
+        (world.loadBegan == nil || hasEnded) && shop.actor.isSettled
+            && other?.actor.isSettled == true
+    }
 
     func act(_ random: inout SeededRandom, _ journal: inout Journal) {
         shop.act(&random, &journal)
