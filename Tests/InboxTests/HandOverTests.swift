@@ -66,6 +66,17 @@ struct HandOverTests {
         #expect(dropped(host) == 2)
     }
 
+    @Test("a member without a window takes a limited number of QoS 2 messages with it")
+    func noWindow() {
+        let most = InboxLimits.markedQoS2InFlightMax
+        let texts = (0..<most + 50).map { "\($0)" }
+        member.credit(host, messages: 5_000)
+        for text in texts { host.insert(text, to: [member.receiver(qos: 2, ids: [mark])]) }
+        #expect(host.takePushes().count == most)
+        host.apply(.terminate(TerminateCommand(session: member.session, publishesWill: false)))
+        #expect(handOver(host) == Array(texts[most...]))
+    }
+
     @Test("a clean start that overtakes the detach drops only what was pushed")
     mutating func cleanTakeover() throws {
         for number in 1...3 { host.insert("\(number)", to: [member.receiver(qos: 2, ids: [mark])]) }

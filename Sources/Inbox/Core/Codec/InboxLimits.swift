@@ -11,6 +11,9 @@ package enum InboxLimits {
     /// pushed entry. An entry's packet ID is 1 + (sequence - 1) modulo 64511, so packet IDs are
     /// unique within this window.
     package static let packetIDWindow: UInt64 = 64_510
+    /// The most QoS 2 entries with subscription IDs that a session has in flight. It bounds what an
+    /// ordered group loses with a member; see `InboxMachine+Sent`. Part of the stored format.
+    package static let markedQoS2InFlightMax = 1_024
     /// The maximum number of entries in one push page. Together with `pushPageBytes`, this bounds
     /// one read from storage. A page may hold more entries than a turn inserts, so a subscriber
     /// that has fallen behind can catch up.

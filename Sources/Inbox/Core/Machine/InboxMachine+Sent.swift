@@ -9,6 +9,9 @@ import Base
 /// ```
 /// The leader pushes nothing beyond that bound, so it holds whatever the connection does, and it
 /// never falls. QoS 1 entries do not count, because their acknowledgements may still be on the way.
+///
+/// An ordered group loses the QoS 2 entries within the bound, and most clients set no window. Its
+/// entries, which have their `OrderedGroupMark` as a subscription ID, therefore have a limit too.
 extension InboxMachine {
     /// The highest sequence that may have been sent, according to the replicated state.
     func sentThrough(_ index: Int32) -> UInt64 {
@@ -28,22 +31,32 @@ extension InboxMachine {
         return max(sessions[index].pointee.sentThrough, pusher.pointee.nextSequence - 1)
     }
 
+    /// False if `pushLimit` cannot hold back an entry with this QoS.
+    @inline(__always)
+    func mayHoldBack(qos: UInt8, hasIDs: Bool, _ pusher: UnsafeMutablePointer<SessionConnection>)
+        -> Bool
+    {
+        qos == 2 && (hasIDs || pusher.pointee.sendWindow < .max)
+    }
+
     /// The first entry that the window of a connected session holds back, or else `end`.
     @inline(never)
     func pushLimit(_ index: Int32, before end: UInt64) -> UInt64 {
         let session = sessions[index]
         let window = connections[pointer: session.pointee.connection].pointee.sendWindow
-        guard window < .max, let queue = session.pointee.queue, queue.reliableMessages > window
+        var room = window < .max ? Int(window) : .max
+        var markedRoom = version.boundsSentByWindow ? InboxLimits.markedQoS2InFlightMax : .max
+        guard let queue = session.pointee.queue, queue.reliableMessages > min(room, markedRoom)
         else { return end }
-        var room = window
         for entry in queue.entries[positionPastSetAside(index, queue)...] {
             guard entry.sequence < end else { break }
             // A connection may pass a denied entry without removing it.
             guard entry.qos == 2, !entry.isRemoved, !entry.isReleased, !entry.isDenied else {
                 continue
             }
-            guard room > 0 else { return entry.sequence }
             room -= 1
+            if entry.hasIDs { markedRoom -= 1 }
+            if room < 0 || markedRoom < 0 { return entry.sequence }
         }
         return end
     }
