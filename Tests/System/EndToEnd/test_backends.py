@@ -167,7 +167,7 @@ class BackendTests(harness.ClusterTest):
         self.ctl("delayed", "cancel", pages[0]["items"][0]["id"])
         self.assertEqual(self.ctl("delayed", "cancel", "--topic", "t/0")["cancelled"], 3)
         with harness.Cluster() as other:
-            node = other.add_node()
+            node = other.add_node({"authentication.order": "anonymous"})
             self.ctl("backup", "create", other.directory / "backup")
             self.assertEqual(harness.apus("restore", other.directory / "backup", "--data", node.data).returncode, 0)
             node.start()
