@@ -113,11 +113,16 @@ extension NodeOptions {
         store = opened
         cluster?.node = node
         cluster?.epoch = epoch
-        consensus.seed = seed
         consensus.witness = opened.memory.witness
+        configureConsensus(configuration)
+    }
+
+    /// Derives the options of the cluster loop, once the node has its epoch.
+    private mutating func configureConsensus(_ configuration: Configuration) {
+        consensus.seed = seed
         consensus.isFront = isFront
         consensus.epoch = epoch
-        consensus.workers = workers
+        consensus.workers = loops.workers
         // A replica that receives a snapshot needs every log entry written in the meantime.
         let limit = configuration.limits.memory
         let memory = limit == 0 ? ProcessMemory.available ?? 0 : limit
