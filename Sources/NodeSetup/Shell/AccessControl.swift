@@ -170,6 +170,12 @@ package final class AccessControl: Authenticator, TenantScopedAuthoriser {
         store.recordRestriction(of: nil)
     }
 
+    /// Applies only those parts of a changed configuration that a failed `reload` applies.
+    package func reloadRevocations(_ configuration: Configuration) {
+        tenants.replace { Self.table(configuration.tenancy, $0) }
+        applyRevocations(configuration.authentication)
+    }
+
     /// Revokes passwords and adds bans according to the files that can be read.
     private func applyRevocations(_ options: Configuration.Authentication) {
         var hasChanged = false

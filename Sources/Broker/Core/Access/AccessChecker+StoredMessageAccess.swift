@@ -33,7 +33,10 @@ extension AccessChecker {
             return .decided(.denied(reason: "the stored identity is damaged"))
         }
         if isDelayed {
-            guard certificateBan(in: envelope, message.tenant) == nil else {
+            let isInBanFile = services.banFileNamesCertificate(in: message.tenant) {
+                envelope.certificate.map(\.bytes)
+            }
+            guard !isInBanFile, certificateBan(in: envelope, message.tenant) == nil else {
                 return .decided(.denied(reason: "the client's certificate is banned"))
             }
             client.purpose = .delayedMessage

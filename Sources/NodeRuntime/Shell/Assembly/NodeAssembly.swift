@@ -184,7 +184,7 @@ package final class NodeAssembly {
         // Do so even after a failed reload, because removed users and new bans still take effect.
         defer { node.wake() }
         do {
-            try certificates.adopt(AuthorityTenants(configuration.tenancy.rule))
+            try adoptAuthorityTenants(configuration)
             try access.reload(configuration)
         } catch {
             return report(.reloadFailed(subject: subject, reason: "\(error)"))
