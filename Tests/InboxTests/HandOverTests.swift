@@ -81,8 +81,10 @@ struct HandOverTests {
     mutating func cleanTakeover() throws {
         for number in 1...3 { host.insert("\(number)", to: [member.receiver(qos: 2, ids: [mark])]) }
         member.credit(host, messages: 1)
-        member.release(host)
+        let old = member
         member.token += 1
+        host.ask(member.claim())
+        old.release(host)
         try member.connect(host, cleanStart: true)
         #expect(handOver(host) == ["2", "3"])
     }

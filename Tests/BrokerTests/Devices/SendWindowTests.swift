@@ -30,11 +30,8 @@ struct SendWindowTests {
         for number in 0..<8 { backend.publish("t", "\(number)", qos: .exactlyOnce) }
         #expect(rig.settle(clients) { backend.sending.isEmpty && device.received.count == 2 })
         try setWindow(5)
-        // The first acknowledgement renews the credit.
-        #expect(
-            rig.settle(clients) {
-                if device.received.count == 2 { device.sendDeferred(1) }
-                return device.deferredPacketIDs.count == 5
-            })
+        // The device's worker adopts the setting in its next turn.
+        device.publish("other", "")
+        #expect(rig.settle(clients) { device.received.count == 5 })
     }
 }
