@@ -45,7 +45,8 @@ extension InboxMachine {
         // together with it.
         if pusher.pointee.nextSequence < entry.sequence { return pump(index, output) }
         guard pusher.pointee.nextSequence == entry.sequence,
-            entry.qos != 2 || pushLimit(index, before: entry.sequence + 1) > entry.sequence
+            !mayHoldBack(qos: entry.qos, hasIDs: entry.hasIDs, pusher)
+                || pushLimit(index, before: entry.sequence + 1) > entry.sequence
         else { return }
         pusher.pointee.nextSequence = entry.sequence + 1
         let flags = entry.flags & 7
@@ -75,7 +76,12 @@ extension InboxMachine {
             sequences.lowerBound < end
         else { return }
         // The first message is in flight, and its PUBREC starts a read of the others.
-        if receiver.options.qos == 2, pushLimit(index, before: end) < end { return }
+        if mayHoldBack(
+            qos: receiver.options.qos, hasIDs: !receiver.subscriptionIDs.isEmpty, pusher),
+            pushLimit(index, before: end) < end
+        {
+            return
+        }
         var records = records
         output.sendBuffer.send(.inboxPush, to: pusher.pointee.address) { writer in
             writer.append(
@@ -217,7 +223,7 @@ extension InboxMachine {
                     isCaughtUp = false
                     break
                 }
-                if entry.qos == 2 {
+                if mayHoldBack(qos: entry.qos, hasIDs: entry.hasIDs, pusher) {
                     let last = entry.sequence + UInt64(page.entriesMax)
                     let end = qos2End ?? pushLimit(index, before: last)
                     qos2End = end
