@@ -208,7 +208,8 @@ struct PagingTests {
             pair.insert(number..<number + 1, to: clients, limits: limits, expiry: 12)
             pair.pass(seconds: 1)
         }
-        #expect(pair.leader.reads.isEmpty)
+        // Only the topics of expired messages are read, for the log.
+        #expect(pair.leader.reads.allSatisfy { $0.deletedValues != nil })
         #expect((11...12).contains(pair.leader.show(clients[1])?.queuedMessages ?? 0))
     }
 

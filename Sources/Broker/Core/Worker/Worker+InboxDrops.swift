@@ -17,17 +17,7 @@ extension Worker {
         }
         // The reader of a sink's queue is no client, so only its dropped messages are reported.
         let isSink = QueueRole(dropped.session.clientID).hasInternalReader
-        let reason: DropReason =
-            switch dropped.reason {
-            case .messageExpired: .expired
-            case .sessionEnded, .sessionExpired, .nodeLost, .leftBySession: .sessionClosed
-            case .queueFull, .queueNearlyFull: .overflow
-            case .qos0Offline: .offlineQoS0
-            case .groupEnded: .groupUnavailable
-            case .mailboxFull: .mailboxFull
-            case .notAuthorized: .noSubPermission
-            case .purged: .purged
-            }
+        let reason = dropReason(of: dropped)
         let sessionID =
             String(decoding: dropped.principal, as: UTF8.self) + "/"
             + String(decoding: dropped.session.clientID, as: UTF8.self)
@@ -77,6 +67,19 @@ extension Worker {
                     ))
             }
             report(stop, dropped, tenant, dropping: nil)
+        }
+    }
+
+    private func dropReason(of dropped: InboxDroppedMessage) -> DropReason {
+        switch dropped.reason {
+        case .messageExpired: .expired
+        case .sessionEnded, .sessionExpired, .nodeLost, .leftBySession: .sessionClosed
+        case .queueFull, .queueNearlyFull: .overflow
+        case .qos0Offline: .offlineQoS0
+        case .groupEnded: .groupUnavailable
+        case .mailboxFull: .mailboxFull
+        case .notAuthorized: .noSubPermission
+        case .purged: .purged
         }
     }
 
