@@ -72,6 +72,16 @@ struct SentTests {
         #expect(try sentAfterFence(host) == 4)
     }
 
+    @Test("a connection's first window bounds only the messages that follow it")
+    mutating func lateWindow() throws {
+        anna.disconnect(host)
+        try anna.connect(host)
+        insert([2, 2, 2])
+        setWindow(1)
+        insert([2, 2, 2])
+        #expect(try sentAfterFence(host) == 3)
+    }
+
     @Test("a narrower connection keeps what an earlier one was sent")
     mutating func neverLower() throws {
         insert([2, 2, 2, 2])

@@ -126,8 +126,13 @@ extension InboxMachine {
         guard let index = owned(command.session, command.ownerEpoch, output) else { return }
         sessions[index].pointee.limits = command.limits
         if command.sendWindow > 0, sessions[index].pointee.isConnected {
-            connections[pointer: sessions[index].pointee.connection].pointee
-                .widenWindow(to: command.sendWindow)
+            let connection = connections[pointer: sessions[index].pointee.connection]
+            if connection.pointee.sendWindow == .max {
+                // The first window bounds only what is pushed from now on.
+                recordSent(index, through: sentThrough(index))
+                putCounters(index, output)
+            }
+            connection.pointee.setWindow(command.sendWindow)
             pump(index, output)
         }
         if !command.login.isEmpty { sessions[index].pointee.bytes.setLogin(command.login) }

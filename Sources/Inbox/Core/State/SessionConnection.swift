@@ -42,8 +42,10 @@ struct SessionConnection {
         self.sendWindow = sendWindow
     }
 
-    /// The window never shrinks, because the messages of the wider one may still be in flight.
-    mutating func widenWindow(to window: UInt16) { sendWindow = max(sendWindow, window) }
+    /// A known window never shrinks, because the messages of the wider one may still be in flight.
+    mutating func setWindow(_ window: UInt16) {
+        sendWindow = sendWindow == .max ? window : max(sendWindow, window)
+    }
 
     var hasCredit: Bool { messagesPushed < messagesTotal && bytesPushed < bytesTotal }
     var messageCredit: UInt64 { messagesTotal - min(messagesPushed, messagesTotal) }

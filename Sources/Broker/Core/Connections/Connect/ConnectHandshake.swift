@@ -24,6 +24,8 @@ struct ConnectHandshake {
     var isTakeover = false
     /// See `StoredState.hasOtherMountPoint`.
     var hasOtherMountPoint = false
+    /// See `StoredState.owesSendWindow`.
+    var owesSendWindow = false
     var connack: ConnackAdditions?
     var pending: PendingConnack?
     /// An eviction that arrived before the claim or attach completed.

@@ -40,6 +40,9 @@ extension ConnectionHandler {
             let window = session.pointee.windows.receiveMaximum
             if window < .max, services.sendBuffer.versions.active.boundsSentByWindow {
                 command.sendWindow = window
+            } else if window < .max {
+                cold.handshake.owesSendWindow = true
+                services.sweep.awaitsVersion = true
             }
         }
         if command.expirySeconds > 0 {
@@ -68,6 +71,7 @@ extension ConnectionHandler {
             cold.queueState = StoredState(
                 result, limits: cold.handshake.queueLimits, senders: cold.handshake.senders)
             if cold.handshake.hasOtherMountPoint { cold.queueState?.hasOtherMountPoint = true }
+            if cold.handshake.owesSendWindow { cold.queueState?.owesSendWindow = true }
         }
         if result.isStored, !session.pointee.windows.isStored {
             // The client set no expiry interval, but a persistent session exists. It is resumed

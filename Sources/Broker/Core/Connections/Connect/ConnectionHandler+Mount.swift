@@ -39,18 +39,8 @@ extension ConnectionHandler {
             stored != services.sessions.mounts[session]?.prefix ?? []
         else { return accessChecker.sessionLogin(session) }
         services.coldState(session).handshake.hasOtherMountPoint = true
-        services.sweep.awaitsMoves = true
+        services.sweep.awaitsVersion = true
         return accessChecker.sessionLogin(session, storedPrefix: stored)
-    }
-
-    /// Starts a sweep if the cluster has been finalized while connections could not move.
-    func reviewUnmovedSessions() {
-        guard services.sweep.awaitsMoves, sendBuffer.versions.active.movesMountPoints else {
-            return
-        }
-        services.sweep.awaitsMoves = false
-        services.sweep.tenants.formUnion((0..<services.tenants.count).map { TenantSlot(Int32($0)) })
-        services.sweep.next = 0
     }
 
     /// Only a new connection moves a session. Until then its filters deliver nothing, and the

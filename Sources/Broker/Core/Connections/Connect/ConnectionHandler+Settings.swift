@@ -16,8 +16,8 @@ struct SettingsSweep {
     var next: Int32 = 0
     /// The node's rule file has changed, which the inboxes of its persistent sessions must know.
     var renewsLogins = false
-    /// Some connection has had `StoredState.hasOtherMountPoint`.
-    var awaitsMoves = false
+    /// Some connection has had `StoredState.hasOtherMountPoint` or `owesSendWindow`.
+    var awaitsVersion = false
 }
 
 extension ConnectionHandler {
@@ -33,6 +33,16 @@ extension ConnectionHandler {
         for tenant in changed { services.isolation.settingsChanged(of: tenant) }
         // If a sweep is in progress, restart it so that it covers both changes.
         services.sweep.tenants.formUnion(changed)
+        services.sweep.next = 0
+    }
+
+    /// Starts a sweep once the cluster has the version that some sessions wait for.
+    func reviewSessionsOfOldVersion() {
+        let version = sendBuffer.versions.active
+        guard services.sweep.awaitsVersion, version.movesMountPoints, version.boundsSentByWindow
+        else { return }
+        services.sweep.awaitsVersion = false
+        services.sweep.tenants.formUnion((0..<services.tenants.count).map { TenantSlot(Int32($0)) })
         services.sweep.next = 0
     }
 
@@ -88,26 +98,28 @@ extension ConnectionHandler {
         return true
     }
 
-    /// Sends the new queue limits of a persistent session to its inbox, and a wider send window.
+    /// Sends a persistent session's new queue limits to its inbox, and a first or wider window.
     private func applyQueueLimits(_ session: SessionHandle, window: UInt16) -> Bool {
         guard let stored = session.pointee.stored, session.pointee.windows.isStored else {
             return true
         }
         let limits = services.tenants.queuePolicy(session.pointee.tenant).storedLimits
-        let widens =
-            window > session.pointee.windows.receiveMaximum
+        let sendsWindow =
+            (window > session.pointee.windows.receiveMaximum || stored.owesSendWindow)
             && services.sendBuffer.versions.active.boundsSentByWindow
-        if limits == stored.limits, !widens, !services.sweep.renewsLogins { return true }
+        if limits == stored.limits, !sendsWindow, !services.sweep.renewsLogins { return true }
         let name = services.sessionName(session)
         var command = LimitsCommand(
             session: name, ownerEpoch: session.pointee.ownerEpoch, limits: limits)
-        if widens { command.sendWindow = window }
+        if sendsWindow { command.sendWindow = window }
         if services.sweep.renewsLogins, !stored.hasOtherMountPoint {
             command.login = accessChecker.sessionLogin(session)
         }
         let isAccepted = services.propose(.limits(command), about: name) { _ in }
-        if isAccepted { stored.limits = limits }
-        return isAccepted
+        guard isAccepted else { return false }
+        stored.limits = limits
+        if sendsWindow { stored.owesSendWindow = false }
+        return true
     }
 
     /// Sets the flags that select which of a session's bytes are metered. Sessions without limits

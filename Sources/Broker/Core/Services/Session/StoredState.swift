@@ -33,6 +33,8 @@ final class StoredState {
     /// The session could not move to this connection's mount point, and its stored login has the
     /// prefix of its filters. Set only before `ClusterVersion.movesMountPoints`.
     var hasOtherMountPoint = false
+    /// The session attached before `ClusterVersion.boundsSentByWindow`, so its inbox has no window.
+    var owesSendWindow = false
     /// The queue limits that the inbox currently has for this session.
     var limits: QueueLimits
 

@@ -35,7 +35,7 @@ extension Worker {
         }
         services.port.nodeRegistryChanged(host.nodeRegistry)
         applyNodeEpochs()
-        connectionHandler.reviewUnmovedSessions()
+        connectionHandler.reviewSessionsOfOldVersion()
         services.updateDrainState()
         router.reviewRepair()
         registerOwnAddress()
