@@ -269,11 +269,16 @@ extension GroupHandler {
         inserts.begin(
             tenant: membership.group.tenant, source: source,
             expiry: message.remainingSeconds(services.messageTime), terms: router.insertTerms(slot))
+        var identifiers = membership.subscriptionID == 0 ? [] : [membership.subscriptionID]
+        // The entry may wait behind the member's own backlog. If the session ends first, the mark
+        // takes it back to the group.
+        if InboxKeys.isOrderedGroup(membership.group.clientID) {
+            identifiers.append(OrderedGroupMark.of(membership.group.clientID))
+        }
         membership.clientID.withUnsafeBytes { clientID in
             let receiver = StoredReceiver(
                 clientID: clientID, incarnation: incarnation, maximumQoS: lease.qos,
-                retainAsPublished: lease.retain,
-                subscriptionIDs: membership.subscriptionID == 0 ? [] : [membership.subscriptionID])
+                retainAsPublished: lease.retain, subscriptionIDs: identifiers)
             let options = DeliveryOptions(
                 qos: lease.qos.rawValue, retain: lease.retain, sparesOthers: true)
             inserts.add(receiver, options, message, by: client)
