@@ -48,7 +48,11 @@ enum TokenKeyFiles {
     }
 
     private static func isWrapped(_ lines: [TextLine]) -> Bool {
-        wrapWidths.contains { width in
+        // Wrapping leaves no blank line or comment between the parts of a secret.
+        guard zip(lines, lines.dropFirst()).allSatisfy({ $1.number == $0.number + 1 }) else {
+            return false
+        }
+        return wrapWidths.contains { width in
             lines.dropLast().allSatisfy { $0.text.utf8.count == width && !$0.text.hasSuffix("=") }
         }
     }
