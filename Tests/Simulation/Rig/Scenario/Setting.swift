@@ -67,6 +67,8 @@ enum Setting: Int, CaseIterable {
     case gatewayWindow
     /// For `backlogs`, which also takes `memberWindow`: `MaxSendWindow` at first, and later.
     case sendWindow, laterSendWindow
+    /// For `backlogs`: the slow member acknowledges and reconnects until its session ends.
+    case busyMember
     /// For `sessions`: the Receive Maximum of the members of `sharedGroups` that come and go.
     case sharedWindow
 

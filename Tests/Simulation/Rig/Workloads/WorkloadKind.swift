@@ -93,7 +93,7 @@ enum WorkloadKind: String, CaseIterable {
         case .backlogs:
             [
                 (.memberWindow, [1, 3, 10], 75), (.sendWindow, [2, 8], 55),
-                (.laterSendWindow, [1, 4, 16], 55),
+                (.laterSendWindow, [1, 4, 16], 55), (.busyMember, [1], 60),
             ]
         default: []
         }

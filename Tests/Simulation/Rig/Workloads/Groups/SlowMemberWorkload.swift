@@ -14,6 +14,8 @@ final class SlowMemberWorkload: Workload {
     private static let orderCount = 120
     /// How often the slow member acknowledges a message, for each time that the workload acts.
     private static let acknowledgePercent = 8
+    /// Without `busyMember`, it consumes for up to this long before the load, and then rests.
+    private static let earlyMilliseconds = 1_000
 
     private let world: World
     private let shop: SteadyClient
@@ -28,6 +30,7 @@ final class SlowMemberWorkload: Workload {
     private var sendWindowMax = Int(UInt16.max)
     /// The slow member connects once the tenant has its setting.
     private var reconnects = false
+    private var acknowledges = false
     private var hasEnded = false
 
     init(_ world: World) {
@@ -54,7 +57,24 @@ final class SlowMemberWorkload: Workload {
             world.rig, in: tenant, "other", .subscriber(Self.filter), isStored: true)
         other = member
         world.require("the other member") { member.actor.isSettled }
+        if !world.scenario.has(.busyMember) {
+            consume(for: Self.earlyMilliseconds)
+            reconnects = false
+            acknowledges = false
+            world.wait(Self.earlyMilliseconds)
+        }
         world.start { [self] in endSlowMember() }
+    }
+
+    /// Lets the slow member acknowledge for up to `span`, and changes the window meanwhile.
+    private func consume(for span: Int) {
+        acknowledges = true
+        world.wait(world.random.below(span / 2))
+        if world.scenario.has(.laterSendWindow) {
+            sendWindowMax = max(sendWindowMax, world.scenario[.laterSendWindow])
+            storeSendWindow(world.scenario[.laterSendWindow])
+        }
+        world.wait(world.random.below(span / 2))
     }
 
     private func storeSendWindow(_ window: Int) {
@@ -64,14 +84,13 @@ final class SlowMemberWorkload: Workload {
 
     private func endSlowMember() {
         world.wait(World.patience, every: 10) { world.loadBegan != nil }
-        reconnects = world.random.chance(percent: 50)
-        let half = world.scenario[.loadMilliseconds] / 2
-        world.wait(world.random.below(half))
-        if world.scenario.has(.laterSendWindow) {
-            sendWindowMax = max(sendWindowMax, world.scenario[.laterSendWindow])
-            storeSendWindow(world.scenario[.laterSendWindow])
+        let span = world.scenario[.loadMilliseconds]
+        if world.scenario.has(.busyMember) {
+            reconnects = world.random.chance(percent: 50)
+            consume(for: span)
+        } else {
+            world.wait(world.random.below(span))
         }
-        world.wait(world.random.below(half))
         reconnects = false
         // A CONNECT that is still on its way would create a new session.
         world.wait(World.patience, every: 10) { slow.client.link == nil || slow.actor.canAct }
@@ -109,7 +128,7 @@ final class SlowMemberWorkload: Workload {
         } else {
             slow.actor.receive(world.now, &journal)
         }
-        if world.isLoaded, random.chance(percent: Self.acknowledgePercent) {
+        if acknowledges, random.chance(percent: Self.acknowledgePercent) {
             slow.client.sendDeferred(1 + random.below(3))
         }
         while ordersLeft > 0, shop.canPublish {
