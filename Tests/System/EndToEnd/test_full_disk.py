@@ -48,8 +48,12 @@ class FullDiskTests(unittest.TestCase):
         return client
 
     def leave_free(self, free: int) -> None:
-        size = shutil.disk_usage(self.disk).used + free
-        subprocess.run(["mount", "-o", f"remount,size={size}", self.disk], check=True)
+        def shrinks() -> bool:
+            size = shutil.disk_usage(self.disk).used + free
+            return subprocess.run(["mount", "-o", f"remount,size={size}", self.disk]).returncode == 0
+
+        # A running node may write after the measurement, and a tmpfs cannot shrink below its use.
+        wait_until(shrinks)
 
     def restart_with(self, free: int) -> None:
         """A stopped node has released the space that its log had reserved."""
