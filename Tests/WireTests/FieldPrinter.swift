@@ -25,7 +25,7 @@ struct FieldPrinter {
         "MoveResult.contestedPacketIDs": "[]",
         "ClaimResponse.mountPoint": "nil", "SessionSummary.mountPoint": "''",
         "AdminSearch.certificateEnd": "nil", "AdminSession.mountPoint": "''",
-        "AdminSearch.certificate": "''",
+        "AdminSearch.certificate": "''", "StoredConnector.earlier": "[]",
         "AdminConnection.mountPoint": "''", "AdminConnection.certificate": "nil",
         "MetricsSnapshot.topics": "[]", "Tenant.expiringCertificates": "0",
         "GroupLeaveCommand.isConnected": "false", "AttachResult.move": "nil",
