@@ -14,11 +14,11 @@ struct KeyedPublishTests {
             rig.request("POST", "/api/v1" + path, json: json, headers: ["Idempotency-Key: \(key)"])?
                 .text ?? ""
         }
-        #expect(post("/publish", message, key: "a") == #"{"outcome":"accepted"}"#)
+        #expect(post("/publish", message, key: "a") == #"{"outcome":"delivered"}"#)
         #expect(post("/publish", message, key: "a") == #"{"outcome":"duplicate"}"#)
         #expect(post("/publish", message, key: "").contains("idempotencyKeyInvalid"))
         let batch = #"{"messages": [\#(message)]}"#
-        #expect(post("/publish/batch", batch, key: "b").contains("accepted"))
+        #expect(post("/publish/batch", batch, key: "b").contains("delivered"))
         #expect(post("/publish/batch", batch, key: "b").contains("duplicate"))
         let keyed = #"{"messages": [\#(message)], "idempotencyKey": "b"}"#
         #expect(post("/publish/batch", keyed, key: "c").contains("idempotencyKeyInvalid"))

@@ -67,7 +67,10 @@ struct ConfigurationFileTests {
             try ConfigurationFile.parse(printed, path: "printed.yml")
         ])
         #expect(second.errors.isEmpty, "\(second.errors)")
-        #expect(second.configuration == first.configuration)
+        // The printed file names `anonymous`, so that value is no longer an implicit default.
+        var expected = first.configuration
+        expected.authentication.isExplicit = true
+        #expect(second.configuration == expected)
     }
 
     @Test(
