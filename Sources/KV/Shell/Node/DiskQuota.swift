@@ -10,7 +10,7 @@ import Base
 /// Any storage thread may use it. Only `measure` takes the lock.
 package final class DiskQuota: Sendable {
     private enum Cell: Int, CaseIterable {
-        /// The most that the directory's files may take, or `.max` if no such limit was found.
+        /// The most that the directory's files may take, or `.max` if there is no known limit.
         case limit
         case exists, isSuspected
     }

@@ -267,7 +267,7 @@ extension PublishRouter {
         return failure
     }
 
-    /// Returns false unless the publisher is told of drops. A client's PUBACK must not depend on
+    /// Returns false unless the response reports drops. A client's PUBACK must not depend on
     /// whether a QoS 0 subscriber is online.
     @inline(never)
     private func recordOffline(_ task: InsertTask, _ receiver: Int) -> Bool {
