@@ -80,6 +80,37 @@ struct DistFormatTests {
         #expect(bench.patches == [Self.join([1], one, one, [1], one, [0, 0, 0, 1], item)])
     }
 
+    @Test("changes join a command anywhere in a buffer, and a split divides it by their keys")
+    func joinedAndDivided() throws {
+        let routes = ["a/#", "b", "c/+", "d"].map {
+            Route(tenant: Array("t".utf8), filter: Array($0.utf8), receiver: Self.transient)
+        }
+        func command(_ positions: [Int]) -> [UInt8] {
+            var writer = ByteWriter()
+            writer.append(0xFF)
+            let changes = positions.map { RouteChange(routes[$0], isAddition: $0 != 3) }
+            changes[0].encodeCommand(into: &writer)
+            for (total, change) in zip(2..., changes.dropFirst()) {
+                change.append(to: &writer, commandAt: 1, total: total)
+            }
+            return Array(writer.array.dropFirst())
+        }
+        var encoder = RouteCommandEncoder()
+        for route in routes.dropLast() { encoder.add(route) }
+        encoder.remove(routes[3])
+        let whole = command([0, 1, 2, 3])
+        #expect(whole == encoder.writer.array)
+        let parts = [
+            KeyBounds(start: [], end: [1]), KeyBounds(start: [1], end: [2]),
+            KeyBounds(start: [2], end: nil),
+        ]
+        let shares = try #require(whole.withRawSpan { RouteShare.shares(of: $0, in: parts) })
+        #expect(shares.map(\.part) == [1, 2])
+        #expect(shares.map(\.positions) == [[1, 3], [0, 2]])
+        #expect(shares.map(\.command) == [command([1, 3]), command([0, 2])])
+        #expect(shares.allSatisfy { parts[$0.part].contains($0.key) })
+    }
+
     @Test("a fence is stored under the range's first key and reloaded")
     func fence() {
         let bench = MachineBench(seed: 1, startKey: [2])

@@ -405,7 +405,9 @@ struct RangeClientTests {
     @Test("a command without a timeout keeps its place while its neighbours time out")
     func withoutTimeout() {
         final class EvenTokens: CommandSplitter {
-            func cut(_: RawSpan, token: UInt64?, into: [KeyBounds]) -> [SplitCommand]? { nil }
+            func cut(_: RawSpan, of: StoreKind, token: UInt64?, into: [KeyBounds])
+                -> [SplitCommand]?
+            { nil }
             func timeout(of token: UInt64) -> CommandTimeout { token % 2 == 0 ? .never : .own }
         }
         let isolated = IsolatedClient()
@@ -435,7 +437,9 @@ struct RangeClientTests {
     @Test("publishes time out together with an earlier one, and other commands do not")
     func sharedTimeout() {
         final class EvenTokens: CommandSplitter {
-            func cut(_: RawSpan, token: UInt64?, into: [KeyBounds]) -> [SplitCommand]? { nil }
+            func cut(_: RawSpan, of: StoreKind, token: UInt64?, into: [KeyBounds])
+                -> [SplitCommand]?
+            { nil }
             func timeout(of token: UInt64) -> CommandTimeout { token % 2 == 0 ? .shared : .own }
         }
         let isolated = IsolatedClient()

@@ -5,7 +5,7 @@
 package enum CoverageMark: String, CaseIterable, Sendable {
     // Ranges
     case snapshotInstalled, fenceInSnapshot, snapshotBegun, replicaRemoved, replicationPaused
-    case rangeSplit, duplicateProposal, gapInRangeMap, laneAheadOfRange
+    case rangeSplit, duplicateProposal, gapInRangeMap, laneAheadOfRange, routeCommandSplit
 
     // Inboxes
     case streamMovedInSplit, queueMovedInSplit, bodyCopiedInSplit, ownerAnnounced

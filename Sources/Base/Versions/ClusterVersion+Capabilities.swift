@@ -21,4 +21,6 @@ extension ClusterVersion {
     @inlinable package var reportsDroppedPublishes: Bool { self >= .confinement }
     /// A retained message says whether a copy has stored it.
     @inlinable package var marksCopiedRetained: Bool { self >= .confinement }
+    /// The route changes of one request share a command in each range.
+    @inlinable package var joinsRouteChanges: Bool { self >= .confinement }
 }

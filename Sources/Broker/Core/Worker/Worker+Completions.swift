@@ -46,7 +46,7 @@ extension Worker {
             router.delayStored(command, tenant, origin, charge, completion.status, status)
         case .detach: break
         case .claim, .attach, .storedSubscription, .resubscribe, .route, .intentRoute,
-            .groupJoin, .intentsCompleted, .routeRemoval:
+            .groupJoin, .intentsCompleted, .routeRemoval, .joinedRoutes:
             completeControl(operation, completion, result)
         }
     }
@@ -72,23 +72,35 @@ extension Worker {
         case .resubscribe(let task, let positions, let tenant):
             subscriptionHandler.resubscribeDone(
                 task, positions, tenant, isDone ? .decode(result.array) : nil)
-        case .route(let task, let entry):
-            subscriptionHandler.routeDone(task, entry, isDone ? result.array : nil)
-        case .intentRoute(let task, let arrival):
-            if let arrival, isDone, RouteResultDecoder.codes(result)?.first == .groupFull {
-                task.refused.append(task.message.intents[Int(arrival)].subscription.filter)
+        case .route, .intentRoute, .routeRemoval:
+            completeRoute(operation, item: 0, isDone: isDone, result)
+        case .joinedRoutes(let joined):
+            for item in joined.operations.indices {
+                completeRoute(joined.operations[item], item: item, isDone: isDone, result)
             }
-            subscriptionHandler.intentRouteDone(task, isDone: isDone)
         case .groupJoin(let task, let entry):
             subscriptionHandler.joined(
                 task, entry, isDone ? InboxResult.status(of: result.array) : nil)
         case .intentsCompleted(let task): services.intentsCompleted(task, isDone: isDone)
-        case .routeRemoval(let vacated, var charge):
-            services.subscribing.release(&charge)
-            if !isDone { subscriptionHandler.removeRouteLater(vacated) }
         case .match, .insert, .acknowledge, .outboxPut, .pubrel, .retain, .departure,
             .groupTake, .groupAcknowledge, .outboxDone, .delay, .detach, .rare:
             break
+        }
+    }
+
+    /// `item` is the position of the route change in its command.
+    private func completeRoute(_ operation: Operation, item: Int, isDone: Bool, _ result: RawSpan) {
+        let code = isDone ? RouteResultDecoder.code(at: item, in: result) : nil
+        if case .route(let task, let entry) = operation {
+            subscriptionHandler.routeDone(task, entry, code)
+        } else if case .intentRoute(let task, let arrival) = operation {
+            if let arrival, code == .groupFull {
+                task.refused.append(task.message.intents[Int(arrival)].subscription.filter)
+            }
+            subscriptionHandler.intentRouteDone(task, isDone: isDone)
+        } else if case .routeRemoval(let vacated, var charge) = operation {
+            services.subscribing.release(&charge)
+            if !isDone { subscriptionHandler.removeRouteLater(vacated) }
         }
     }
 

@@ -24,13 +24,13 @@ package struct RouteCommandEncoder: ~Copyable {
     /// Adds a route, or replaces its token, incarnation and options. The addition is refused if it
     /// would give a group more than `membersMax` members.
     package mutating func add(_ route: Route, membersMax: UInt32 = .max) {
-        route.withItem(.add, membersMax: membersMax) { append($0) }
+        append(RouteChange(route, isAddition: true, membersMax: membersMax))
     }
 
     /// Removes a route if its token (transient receiver) or incarnation (persistent receiver) still
     /// matches.
     package mutating func remove(_ route: Route) {
-        route.withItem(.remove) { append($0) }
+        append(RouteChange(route, isAddition: false))
     }
 
     /// Invalidates every route of this node with this or an earlier epoch. The fence must be sent
@@ -45,6 +45,11 @@ package struct RouteCommandEncoder: ~Copyable {
         count = 0
     }
 
+    private mutating func append(_ change: RouteChange) {
+        count += 1
+        change.append(to: &writer, commandAt: 0, total: count)
+    }
+
     private mutating func append(_ item: RouteItem) {
         item.encode(into: &writer)
         count += 1
@@ -57,22 +62,21 @@ package enum RouteResultDecoder {
     /// Returns nil if the result is malformed. Items that the state machine could not parse have
     /// the code `.malformed`.
     package static func codes(_ result: RawSpan) -> [RouteCode]? {
+        codeBytes(result)?.map { RouteCode(rawValue: $0) ?? .malformed }
+    }
+
+    /// The code of one item, or nil if the result is malformed or has fewer items.
+    package static func code(at item: Int, in result: RawSpan) -> RouteCode? {
+        guard let bytes = codeBytes(result), item < bytes.count else { return nil }
+        return RouteCode(rawValue: bytes[item]) ?? .malformed
+    }
+
+    private static func codeBytes(_ result: RawSpan) -> UnsafeRawBufferPointer? {
         var reader = ByteReader(result)
-        do throws(ByteShortage) {
-            guard try reader.readUInt8(result) == RouteCommandEncoder.formatVersion else {
-                return nil
-            }
-            let count = Int(try reader.readUInt32(result))
-            guard reader.remaining == count else { return nil }
-            var codes: [RouteCode] = []
-            codes.reserveCapacity(count)
-            for _ in 0..<count {
-                codes.append(RouteCode(rawValue: try reader.readUInt8(result)) ?? .malformed)
-            }
-            return codes
-        } catch {
-            return nil
-        }
+        guard (try? reader.readUInt8(result)) == RouteCommandEncoder.formatVersion,
+            let count = try? reader.readUInt32(result), reader.remaining == Int(count)
+        else { return nil }
+        return UnsafeRawBufferPointer(rebasing: result.borrowedBytes[reader.offset...])
     }
 }
 

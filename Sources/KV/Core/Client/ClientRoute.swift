@@ -160,7 +160,6 @@ final class ClientRoute {
     func cut(
         into tiles: [RangeDescriptor], next: UInt64, by splitter: (any CommandSplitter)?
     ) -> [ClientRoute] {
-        let splitter = descriptor.id.store == .inbox ? splitter : nil
         let routes = tiles.map { ClientRoute(descriptor: $0, nextNumber: nextNumber) }
         let keeper = routes.first { $0.descriptor.id == descriptor.id } ?? routes[0]
         if keeper.descriptor.id == descriptor.id { keeper.lastApplied = lastApplied }
@@ -204,7 +203,9 @@ final class ClientRoute {
     ) -> [CommandBatch] {
         let parts = routes.map { _ in CommandBatch() }
         for part in parts { part.start(at: batch.createdAt) }
-        batch.cut(into: Array(zip(routes.map(\.descriptor.bounds), parts)), by: splitter)
+        batch.cut(
+            into: Array(zip(routes.map(\.descriptor.bounds), parts)), of: descriptor.id.store,
+            by: splitter)
         return parts
     }
 }

@@ -112,7 +112,8 @@ final class CommandBatch {
     /// Distributes the commands over the parts of a range that was split. Order within a part is
     /// kept.
     func cut(
-        into parts: [(bounds: KeyBounds, batch: CommandBatch)], by splitter: (any CommandSplitter)?
+        into parts: [(bounds: KeyBounds, batch: CommandBatch)], of store: StoreKind,
+        by splitter: (any CommandSplitter)?
     ) {
         let bounds = parts.map(\.bounds)
         let span = RawSpan(_unsafeBytes: bytes.bytes)
@@ -123,8 +124,8 @@ final class CommandBatch {
                 let key = try reader.takeLengthPrefixed32(span)
                 let command = try reader.takeLengthPrefixed32(span)
                 let shares = splitter?.cut(
-                    span.extracting(command.range), token: isAbandoned ? nil : tokens[index],
-                    into: bounds)
+                    span.extracting(command.range), of: store,
+                    token: isAbandoned ? nil : tokens[index], into: bounds)
                 if let shares {
                     for share in shares { parts[share.part].batch.append(share) }
                     continue

@@ -8,7 +8,8 @@ package protocol CommandSplitter: AnyObject {
     /// Returns the shares of a command in the order of `parts`, or nil if the whole command goes to
     /// the part that contains its key. `token` is nil if no caller waits for the result any more.
     /// The first share keeps the token; the others get new ones.
-    func cut(_ command: RawSpan, token: UInt64?, into parts: [KeyBounds]) -> [SplitCommand]?
+    func cut(_ command: RawSpan, of store: StoreKind, token: UInt64?, into parts: [KeyBounds])
+        -> [SplitCommand]?
 
     func timeout(of token: UInt64) -> CommandTimeout
 }

@@ -65,9 +65,8 @@ package final class RangeClient {
     /// The number of frames that could not be parsed.
     package internal(set) var damagedFrames: UInt64 = 0
 
-    /// Used only for commands of the `inbox` store. The object owns this client and outlives it.
-    /// The reference is not weak because that would make each of its retains and releases three
-    /// times as expensive.
+    /// The object owns this client and outlives it. The reference is not weak because that would
+    /// make each of its retains and releases three times as expensive.
     package unowned(unsafe) var splitter: (any CommandSplitter)?
 
     package init(address: WorkerAddress, epoch: LivenessEpoch, map: RangeMap, seed: UInt64) {

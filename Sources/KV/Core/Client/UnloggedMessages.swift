@@ -168,7 +168,9 @@ package struct UnloggedMessages {
             let whole = SplitCommand(
                 part: bounds.firstIndex { $0.contains(one.key) } ?? 0, key: one.key,
                 command: one.body, token: 0)
-            let shares = one.body.withRawSpan { splitter?.cut($0, token: nil, into: bounds) }
+            let shares = one.body.withRawSpan {
+                splitter?.cut($0, of: stream.range.store, token: nil, into: bounds)
+            }
             for share in shares ?? [whole] {
                 let part = MessageStream.Held(
                     key: share.key, body: share.command, tenant: one.tenant)

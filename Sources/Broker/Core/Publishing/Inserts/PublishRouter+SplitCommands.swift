@@ -1,11 +1,38 @@
 import Base
+import Dist
 import Inbox
 import KV
 
-/// Splits an insert command when its inbox range splits while the command is in flight. Each new
-/// range gets a command with its own receivers, and the publisher waits for all of them.
+/// Divides a command when its range splits while the command is in flight.
 extension PublishRouter: CommandSplitter {
     func cut(
+        _ command: RawSpan, of store: StoreKind, token: UInt64?, into parts: [KeyBounds]
+    ) -> [SplitCommand]? {
+        switch store {
+        case .inbox: cutInsert(command, token: token, into: parts)
+        case .dist: cutRoutes(command, token: token, into: parts)
+        case .retain, .system: nil
+        }
+    }
+
+    /// Each new range gets a command with its own routes, and the operations that wait for them.
+    private func cutRoutes(
+        _ command: RawSpan, token: UInt64?, into parts: [KeyBounds]
+    ) -> [SplitCommand]? {
+        guard let shares = RouteShare.shares(of: command, in: parts), shares.count > 1 else {
+            return nil
+        }
+        CoverageMark.routeCommandSplit.reach()
+        let tokens = token.map {
+            services.operations.divideRoutes(of: $0, into: shares.map(\.positions))
+        }
+        return shares.enumerated().map {
+            SplitCommand(part: $1.part, key: $1.key, command: $1.command, token: tokens?[$0] ?? 0)
+        }
+    }
+
+    /// Each new range gets a command with its own receivers, and the publisher waits for all.
+    private func cutInsert(
         _ command: RawSpan, token: UInt64?, into parts: [KeyBounds]
     ) -> [SplitCommand]? {
         guard let shares = InsertCommand.shares(of: command, in: parts) else { return nil }

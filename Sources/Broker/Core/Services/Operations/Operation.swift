@@ -38,6 +38,8 @@ enum Operation {
     /// Applies the route changes of an inbox's intents. The session may no longer exist.
     /// `arrival` is the position of the intent, if that adds a member that has moved to its group.
     case intentRoute(IntentTask, arrival: Int32? = nil)
+    /// Several of the three cases above, in one dist command.
+    case joinedRoutes(JoinedRoutes)
     case intentsCompleted(IntentTask)
     /// Queries the routes that match a batch of topics.
     case match(TopicBatch)

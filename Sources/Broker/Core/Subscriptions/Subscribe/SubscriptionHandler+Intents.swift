@@ -1,4 +1,5 @@
 import Base
+import Dist
 import Inbox
 import MQTT
 import Policy
@@ -39,11 +40,9 @@ extension SubscriptionHandler {
             }
             task.waiting += 1
             let operation = Operation.intentRoute(task, arrival: arrives ? Int32(position) : nil)
-            let accepted = changeRoute(route, operation) {
-                guard intent.isAddition else { return $0.remove(route) }
-                $0.add(route, membersMax: membersMax ?? .max)
-            }
-            if accepted {
+            let change = RouteChange(
+                route, isAddition: intent.isAddition, membersMax: membersMax ?? .max)
+            if changeRoute(change, operation) {
                 changeMembership(intent, message.session, task)
             } else {
                 task.waiting -= 1

@@ -1,6 +1,7 @@
 import Base
 import Dist
 import Inbox
+import KV
 import Policy
 
 /// Builds the dist routes of a session, proposes adding or removing them, and handles the results.
@@ -32,13 +33,34 @@ extension SubscriptionHandler {
         return Route(tenant: name.tenant, filter: filter, receiver: receiver)
     }
 
-    func changeRoute(
-        _ route: Route, _ operation: Operation, _ write: (inout RouteCommandEncoder) -> Void
-    ) -> Bool {
-        var encoder = RouteCommandEncoder()
-        write(&encoder)
-        let key = DistKeys.routingKey(tenant: route.tenant, filter: route.filter)
-        return services.propose(.dist, key, operation) { $0.append(encoder.writer.bytes) }
+    /// Proposes a change, or adds it to the command that its request has just proposed to the same
+    /// range. Returns false if it was rejected; it then has no effect.
+    func changeRoute(_ change: RouteChange, _ operation: Operation) -> Bool {
+        var writer = ByteWriter(capacity: 128)
+        change.encodeRoutingKey(into: &writer)
+        return writer.withSpan { key in
+            if joinLastCommand(change, operation, key) { return true }
+            return services.submit(operation) { token in
+                services.client.propose(
+                    .dist, key: key, token: token, now: services.now,
+                    mayExceedLimits: operation.hasTenantWindow
+                ) { change.encodeCommand(into: &$0) }
+            }
+        }
+    }
+
+    private func joinLastCommand(_ change: RouteChange, _ operation: Operation, _ key: RawSpan)
+        -> Bool
+    {
+        guard services.sendBuffer.versions.active.joinsRouteChanges else { return false }
+        return services.client.extendLastCommand(.dist, key: key, now: services.now) {
+            token, offset, bytes in
+            guard let total = services.operations.join(route: operation, to: token) else {
+                return false
+            }
+            change.append(to: &bytes, commandAt: offset, total: total)
+            return true
+        }
     }
 
     /// Proposes the removal of a route. Returns false if it was rejected for now and must be
@@ -48,7 +70,8 @@ extension SubscriptionHandler {
         let tenant = TenantSlot(Int32(vacated.tenant))
         let route = transientRoute(services.tenants.name(of: tenant), vacated.filter, vacated.token)
         var charge = services.subscribing.charge(1, to: tenant)
-        let accepted = changeRoute(route, .routeRemoval(vacated, charge)) { $0.remove(route) }
+        let accepted = changeRoute(
+            RouteChange(route, isAddition: false), .routeRemoval(vacated, charge))
         if !accepted {
             services.subscribing.release(&charge)
             removeRouteLater(vacated)
@@ -66,8 +89,7 @@ extension SubscriptionHandler {
     }
 
     /// Called when a route change has taken effect on all nodes, or was rejected.
-    func routeDone(_ task: SubscribeTask, _ position: Int, _ result: [UInt8]?) {
-        let code = result?.withRawSpan { RouteResultDecoder.codes($0) }?.first
+    func routeDone(_ task: SubscribeTask, _ position: Int, _ code: RouteCode?) {
         if task.isSubscribe, code?.isDone != true {
             task.entries[position].code =
                 code == .groupFull ? .quotaExceeded : .implementationSpecificError

@@ -1,4 +1,5 @@
 import Base
+import Dist
 import Inbox
 import MQTT
 import Policy
@@ -179,18 +180,12 @@ extension SubscriptionHandler {
         let entry = task.entries[position]
         let options = task.subscription(entry).options
         let route = storedRoute(
-            services.sessionName(session), task.incarnation, entry.filter, options,
+            task.name ?? services.sessionName(session), task.incarnation, entry.filter, options,
             task.subscriptionID)
         let members = services.tenants.membersMax(entry.filter, session.pointee.tenant)
         task.waiting += 1
-        let accepted = changeRoute(route, .route(task, entry: position)) {
-            if task.isSubscribe {
-                $0.add(route, membersMax: members)
-            } else {
-                $0.remove(route)
-            }
-        }
-        if !accepted {
+        let change = RouteChange(route, isAddition: task.isSubscribe, membersMax: members)
+        if !changeRoute(change, .route(task, entry: position)) {
             task.waiting -= 1
             services.deferIntents(task, [position])
             task.entries[position].code = .implementationSpecificError

@@ -72,10 +72,8 @@ extension SubscriptionHandler {
         let members = services.tenants.membersMax(
             task.entries[position].filter, session.pointee.tenant)
         task.waiting += 1
-        let accepted = changeRoute(route, .route(task, entry: position)) {
-            $0.add(route, membersMax: members)
-        }
-        if !accepted {
+        let change = RouteChange(route, isAddition: true, membersMax: members)
+        if !changeRoute(change, .route(task, entry: position)) {
             task.waiting -= 1
             task.entries[position].code = .implementationSpecificError
             services.reportRoute(task, position, session)

@@ -188,7 +188,7 @@ extension AdminHandler {
         }
         let operation = Operation.rare { [self] completion, result in
             guard completion.status == .done else { return fail(AdminFailure(completion.status)) }
-            let code = RouteResultDecoder.codes(result)?.first
+            let code = RouteResultDecoder.code(at: 0, in: result)
             guard code?.isDone == true else {
                 return fail(code == .groupFull ? .groupFull : .unknown)
             }
@@ -198,9 +198,9 @@ extension AdminHandler {
         let route = worker.subscriptionHandler.storedRoute(
             change.session, incarnation, subscription.filter, subscription.options,
             subscription.subscriptionID)
-        let isProposed = worker.subscriptionHandler.changeRoute(route, operation) {
-            change.isAddition ? $0.add(route, membersMax: change.membersMax) : $0.remove(route)
-        }
+        let isProposed = worker.subscriptionHandler.changeRoute(
+            RouteChange(route, isAddition: change.isAddition, membersMax: change.membersMax),
+            operation)
         if !isProposed { fail(.unknown) }
     }
 
