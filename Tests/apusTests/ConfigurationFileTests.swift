@@ -57,20 +57,22 @@ struct ConfigurationFileTests {
         #expect(outcome.configuration.authentication.order == [.store, .password])
     }
 
-    @Test("the printed configuration can be read again and means the same")
-    func printed() throws {
+    @Test(
+        "the printed configuration can be read again and means the same",
+        arguments: [
+            "", "authentication: {order: [anonymous]}", "authentication: {anonymous: loopback}",
+        ])
+    func printed(logins: String) throws {
         let first = ConfigurationDecoder.decode([
-            try ConfigurationFile.parse(Self.text, path: "apus.yml")
+            try ConfigurationFile.parse(Self.text + "\n" + logins, path: "apus.yml")
         ])
         let printed = ConfigurationPages.render(first)
         let second = ConfigurationDecoder.decode([
             try ConfigurationFile.parse(printed, path: "printed.yml")
         ])
         #expect(second.errors.isEmpty, "\(second.errors)")
-        // The printed file names `anonymous`, so that value is no longer an implicit default.
-        var expected = first.configuration
-        expected.authentication.isExplicit = true
-        #expect(second.configuration == expected)
+        #expect(second.configuration == first.configuration)
+        #expect(second.configuration.authentication.isDefault == logins.isEmpty)
     }
 
     @Test(

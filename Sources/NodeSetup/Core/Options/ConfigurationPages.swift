@@ -2,6 +2,12 @@ import Policy
 
 /// Renders the options as text: the effective configuration, and the reference page.
 package enum ConfigurationPages {
+    /// The options whose default gives more access if a file names it: a login service is trusted
+    /// with prefixes, and anonymous clients are admitted although the cluster requires logins.
+    private static let widerIfExplicit: Set = [
+        "tenancy.fromUsername", "authentication.order", "authentication.anonymous",
+    ]
+
     /// Returns the output of `--print-config`: YAML that is a valid configuration file, annotated
     /// with the origin of each value. The parts of values that may be secrets are hidden.
     package static func render(_ outcome: ConfigurationDecoder.Outcome) -> String {
@@ -16,9 +22,7 @@ package enum ConfigurationPages {
                 lines.append(String(repeating: "  ", count: depth) + groups[depth] + ":")
             }
             let indent = String(repeating: "  ", count: groups.count)
-            // In a file, the default would say that a login service verifies prefixes.
-            let isComment =
-                row.name == "tenancy.fromUsername" && !configuration.tenancy.isFromUsernameExplicit
+            let isComment = widerIfExplicit.contains(row.name) && outcome.origins[row.name] == nil
             lines.append(
                 line(
                     indent + (isComment ? "# " : "") + (parts.last ?? ""), row.shown(configuration),
