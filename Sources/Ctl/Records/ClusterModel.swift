@@ -73,7 +73,13 @@ struct ClusterModel {
             let tenant = (record as? StoredConnector)?.tenant ?? record.key.tenant,
             let obstacle = records.obstacle(toRecordsOf: tenant)
         else { return }
-        throw QueueError(.conflict, obstacle)
+        guard !records.isPurging(tenant) else { throw QueueError(.conflict, obstacle) }
+        // `tenants set` would admit the tenant's clients before its bans and rules are back.
+        throw QueueError(
+            .conflict,
+            "tenant '\(tenant)' was deleted; to create it again, add the line "
+                + #"{"kind":"tenants","name":"\#(tenant)","settings":{}} to the file, and import "#
+                + "it together with the tenant's bans and rules")
     }
 
     /// A node dates a new stream.

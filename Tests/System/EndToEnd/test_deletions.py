@@ -221,6 +221,17 @@ class DeletedTenantTests(harness.ClusterTest):
         self.assertEqual([self.node.login(user=f"undone/{user}") for user in ("stolen", "pump")], [BANNED, 0])
         self.assertEqual(self.node.api("GET", "/tenants/undone").json["settings"], {"TotalConnections": 9})
 
+    def test_an_import_names_the_line_that_creates_a_tenant_which_had_no_record(self):
+        self.ctl("bans", "add", "user", "stolen", "--tenant", "implied")
+        start, *rest = self.node.ctl("export", "-", "--only", "bans").stdout.splitlines()
+        self.ctl("tenants", "delete", "implied", "--purge")
+        line = '{"kind":"tenants","name":"implied","settings":{}}'
+        refusal = self.ctl("import", "-", stdin="\n".join([start, *rest]), code=1)
+        self.assertIn(f"add the line {line}", refusal)
+        self.assertNotIn("tenants set", refusal)
+        self.assertIn("creates it again", self.ctl("import", "-", stdin="\n".join([start, line, *rest])))
+        self.assertEqual([self.node.login(user=f"implied/{user}") for user in ("stolen", "pump")], [BANNED, 0])
+
     def test_an_import_repeats_a_deletion_only_for_a_tenant_that_does_not_exist(self):
         self.ctl("tenants", "set", "stored")
         self.connect(self.node, user="connected/pump")
