@@ -304,6 +304,7 @@ class ClusterConsoleTests(ConsoleTest):
         self.screenshots("tenants")
         browser.click("Delete globex")
         browser.fill(confirmation="globex" + Keys.ENTER)
+        browser.expect("Its clients are refused until you add the tenant again.", "#toasts")
         wait_until(lambda: self.node.api("GET", "/tenants/globex").status == 404)
 
     def test_a_user_is_added_changed_and_deleted(self):

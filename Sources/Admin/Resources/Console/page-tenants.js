@@ -92,14 +92,19 @@ function askToDelete(tenant, reload) {
     el("p", {}, `This deletes its stored settings, ${hasRules ? "its rules, " : ""}`,
       `${plural(users, "user")}, ${plural(bans, "ban")} and ${plural(keys, "API key")}. `,
       "It also disconnects its clients, and deletes its sessions with their queues, its retained "
-        + "and delayed messages, and its wills.",
-      name === "default" ? "" : " Its clients are refused until you add the tenant again."),
+        + "and delayed messages, and its wills."),
     input("Type the tenant's name to confirm", "confirmation", { required: true }),
   ], async ({ confirmation }) => {
     if (confirmation !== name) throw new Error(`type '${name}' to delete this tenant`);
-    const unfinished = await request("DELETE", `/tenants/${segment(name)}`, { purge: true });
+    /** @type {API.Purge} */
+    const response = await request("DELETE", `/tenants/${segment(name)}`, { purge: true },
+      undefined, { Prefer: "return=representation" });
     if (currentTenant() === name) selectTenant("default");
-    confirmChange(`The tenant has been deleted.${unfinished ? " Its data is being removed." : ""}`);
+    // Before an upgrade is finalized, the response warns that the clients can log in again.
+    const staysClosed = name !== "default" && !response.warnings?.length;
+    const progress = response.complete ? "" : " Its data is being removed.";
+    const refusal = staysClosed ? " Its clients are refused until you add the tenant again." : "";
+    confirmChange(`The tenant has been deleted.${progress}${refusal}`, response);
     reload();
   });
 }
