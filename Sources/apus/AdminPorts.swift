@@ -42,7 +42,7 @@ final class AdminPorts: NodeService {
             keys: keys, bodyBytesMax: configuration.admin.bodyBytesMax, process: control.forAPI,
             certificates: certificates.contexts,
             requestLimits: Self.requestLimits(DescriptorLoan(assembly.options)))
-        ownKey = OwnKey(configuration, state, assembly.access.loginRequirement)
+        ownKey = OwnKey(configuration, state, assembly.access.loginRequirement, log)
         assembly.options.directoryIsReady = { [ownKey] in
             guard let failure = ownKey.refresh()?.failure else { return }
             log.write(.error, "the API accepts only stored keys: \(failure)")

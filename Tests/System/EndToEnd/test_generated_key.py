@@ -105,6 +105,15 @@ class GeneratedKeyTests(unittest.TestCase):
                 self.assertIn(remedy, response.json["detail"])
             harness.wait_until(lambda node=node, remedy=remedy: remedy in node.log)
 
+    def test_a_key_that_could_not_be_written_appears_without_a_reload(self):
+        node = self.cluster.add_node(STORE | {"storage": "memory"})
+        node.data.touch()
+        node.start()
+        self.assertIsNone(node.key)
+        node.data.unlink()
+        harness.wait_until(lambda: "now accepts the generated key" in node.log, "the node writes its key")
+        self.assert_protected(node)
+
     def test_store_and_front_nodes_have_their_own_keys_and_a_front_node_keeps_its_key(self):
         store, front = self.cluster.start_with_front(ONE_LISTENER)
         key = front.key
