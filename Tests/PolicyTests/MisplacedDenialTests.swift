@@ -13,7 +13,7 @@ struct MisplacedDenialTests {
     }
 
     @Test(
-        "an idle denial that overlaps an earlier permission is found",
+        "an idle denial that aims at an earlier permission is found",
         arguments: [
             "allow publish,subscribe a/#; deny subscribe a/secret/# user=guest",
             "allow publish,subscribe a/#; deny publish,subscribe # user=guest",
@@ -26,17 +26,13 @@ struct MisplacedDenialTests {
             "allow subscribe #; deny subscribe # literal=yes",
             "allow connect client=pump-*; deny connect client=pump-7",
             "allow subscribe $share/g/#; deny subscribe $share/g/a",
-            "allow publish a/# listener=tcp; deny publish a/b",
-            "allow publish a/# user=ann; deny publish a/b",
-            "allow publish a/b user=guest; deny publish,subscribe # user=guest",
             "allow publish a/# user=bob; deny publish a/# user=bob",
             "allow publish a/# user=bob; deny publish a/# user=bob,eve",
-            "allow publish a/# user=bob; deny publish a/# client=phone",
             "allow publish a/# user=b*; deny publish # user=bob",
-            "allow publish a/b qos=1; deny publish a/# qos=1",
             "allow publish a/#; deny publish a/#",
             "allow publish,subscribe #; deny publish,subscribe #",
             "allow connect user=bob; deny connect user=bob",
+            "allow publish a/# user=ann,bob; deny publish a/b user=bob,eve",
         ])
     func misplaced(text: String) throws {
         let found = MisplacedDenial.all(in: try Self.table(text))
@@ -67,10 +63,26 @@ struct MisplacedDenialTests {
             "allow publish a/# user=bob; deny publish a/# user=eve",
             "allow publish a/b user=bob; deny publish a/# user=bob; allow publish #",
             "allow connect client=%u; deny connect",
+            "allow publish a/# listener=tcp; deny publish a/b",
+            "allow publish a/# user=ann; deny publish a/b",
+            "allow publish a/b user=guest; deny publish,subscribe # user=guest",
+            "allow publish a/# user=bob; deny publish a/# client=phone",
+            "allow publish a/b qos=1; deny publish a/# qos=1",
+            "allow publish,subscribe # user=admin; deny subscribe a/secret/#",
+            "allow publish a/# network=10.0.0.0/8; deny publish a/# user=guest",
+            "allow subscribe a/# user=bob; deny publish,subscribe a/# user=bob",
+            "allow publish a/b user=bob; deny publish a/# user=bob,eve",
+            "allow publish #; allow subscribe #; deny publish,subscribe #",
             "allow subscribe $share/g/# user=ann; deny subscribe $share/g/#",
         ])
     func harmless(text: String) throws {
         #expect(MisplacedDenial.all(in: try Self.table(text)).isEmpty)
+    }
+
+    @Test("a denial that several permissions overrule together is found")
+    func severalPermissions() throws {
+        let text = "allow publish a user=bob; allow publish b user=bob; deny publish a b user=bob"
+        #expect(MisplacedDenial.all(in: try Self.table(text)).map(\.line) == [3])
     }
 
     @Test("with default allow, only a denial that the permission covers is found")

@@ -1,11 +1,11 @@
 import Base
 
-/// A `deny` rule that changes no decision, although it overlaps an earlier `allow` rule. Its author
-/// believes that it takes something away.
+/// A `deny` rule that changes no decision, although it aims at an earlier `allow` rule: the two
+/// overlap, the permission applies to all clients of the denial or to one that it names, and the
+/// denial is not strictly wider. Its author believes that it takes something away.
 ///
-/// A denial that has no condition and is strictly wider than the permission, such as a final one of
-/// everything, misleads nobody. When in doubt, and beyond `AccessTable.overruledWorkMax`, the
-/// search finds nothing.
+/// A permission for fewer clients or fewer topics than the denial is a deliberate exception to it.
+/// When in doubt, and beyond `AccessTable.overruledWorkMax`, the search finds nothing.
 package struct MisplacedDenial: Sendable {
     /// Bounds the length of an error.
     private static let linesShownMax = 20
@@ -90,7 +90,7 @@ package struct MisplacedDenial: Sendable {
             guard budget > 0 else { return nil }
             let earlier = rules.prefix { $0.line < denial.line }
             budget -= earlier.count
-            let related = earlier.filter { denial.withConditions(of: $0) != nil }
+            let related = earlier.filter { denial.aimed(at: $0) != nil }
             let parts = denial.parts
             let work = related.reduce(0) { $0 + $1.size } * denial.size
             guard work <= budget else { return nil }
@@ -103,7 +103,9 @@ package struct MisplacedDenial: Sendable {
             let permissions = related.filter(\.isAllowing)
             guard
                 let target = permissions.first(where: { permission in
-                    failing.contains(where: permission.allowsSome) && !closes(denial, permission)
+                    failing.contains(where: permission.allowsSome)
+                        && (!closes(denial, permission)
+                            || isOverruled(denial, by: permission, among: permissions))
                 })
             else { return nil }
             // For a name that cannot be substituted, a denial is wider than a permission.
@@ -114,12 +116,19 @@ package struct MisplacedDenial: Sendable {
             return open.contains(where: \.namesPrefix) ? nil : (target.line, open)
         }
 
-        /// Whether the denial has no condition, and covers more than the whole permission, which is
-        /// then an exception to it.
+        /// Whether the denial never matches the clients of the permission at which it aims. Many
+        /// files end with a denial of everything, so only its exact opposite overrules that.
+        private func isOverruled(
+            _ denial: AccessRule, by permission: AccessRule, among permissions: [AccessRule]
+        ) -> Bool {
+            let candidates = denial.isCatchAll ? [permission] : permissions
+            return denial.aimed(at: permission)?.parts.allSatisfy { part in
+                candidates.contains { $0.covers(part, in: .apus) }
+            } == true
+        }
+
+        /// Whether the denial covers the whole permission.
         private func closes(_ denial: AccessRule, _ permission: AccessRule) -> Bool {
-            guard denial.isUnconditional,
-                !denial.parts.allSatisfy({ permission.covers($0, in: .apus) })
-            else { return false }
             if denial.isCatchAll { return closedActions.contains(permission.actions) }
             return permission.parts.allSatisfy { part in
                 var substituted = part
@@ -131,8 +140,16 @@ package struct MisplacedDenial: Sendable {
 }
 
 extension AccessRule {
-    fileprivate var isUnconditional: Bool {
-        conditionCount == 0 && qosMask == Self.everyQoS && retain == nil && !isLiteral
+    /// This denial for those of its users and client IDs that `rule` names too. Nil unless `rule`
+    /// then applies to all its clients.
+    fileprivate func aimed(at rule: AccessRule) -> AccessRule? {
+        func shared(_ own: [NamePattern], _ others: [NamePattern]) -> [NamePattern] {
+            others.isEmpty ? own : own.filter { name in others.contains { $0.covers(name) } }
+        }
+        var aimed = self
+        aimed.users = shared(users, rule.users)
+        aimed.clients = shared(clients, rule.clients)
+        return rule.appliesToClients(of: aimed) && rule.appliesAtListeners(of: aimed) ? aimed : nil
     }
 
     fileprivate var isCatchAll: Bool { !isAllowing && deniesEverything && !isLiteral }
