@@ -151,6 +151,11 @@ login-cost: deps ## compare the CPU of logins with generated secrets and without
 	$(call build,apus)
 	python3 -B Tests/System/EndToEnd/measure_logins.py $(DEVICES)
 
+.PHONY: revocation-latency
+revocation-latency: deps .build-python/installed ## measure a quiet tenant's latency while a large CRL is loaded [DEVICES=10000]
+	$(call build,apus)
+	.build-python/bin/python -B Tests/System/EndToEnd/measure_revocation.py $(DEVICES)
+
 .PHONY: postgres-logins
 postgres-logins: ## compare the rate of logins from PostgreSQL with that of stored users [DEVICES=10000]
 	Packaging/install-deps.sh --connectors
