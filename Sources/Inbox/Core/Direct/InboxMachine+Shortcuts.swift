@@ -6,6 +6,9 @@ import RangeAPI
 extension InboxMachine {
     func shortcut(_ query: ShortcutQuery, _ ticket: QueryTicket, _ output: MachineOutput) {
         var response = ShortcutResponse()
+        // A client of a dead node may be back while its inserts are still in the log. Its next
+        // message must be stored behind them.
+        guard !output.awaitsFence else { return output.respond(ticket, response.respond) }
         let index = find(query.queue)
         if index >= 0, sessions[index].pointee.kind == .group {
             sessions[index].pointee.leases?.directRates[query.asker] =

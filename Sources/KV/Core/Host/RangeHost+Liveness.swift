@@ -89,6 +89,11 @@ extension RangeHost {
         }
     }
 
+    /// Whether an epoch has ended whose fence the range has not applied yet.
+    func awaitsFence(_ replica: RangeReplica) -> Bool {
+        isClustered && nodeRegistry.nodes.contains { $1.ended > replica.lanes.floor(of: $0) }
+    }
+
     /// Proposes an entry that tells `nodes` the range time. A node that has started a new epoch or
     /// joined the range must learn the time before it becomes leader: see `RangeClock`.
     func proposeClockSync(of replica: RangeReplica, to nodes: [NodeID]) {

@@ -57,6 +57,7 @@ extension RangeHost {
                 let body = bytes.extracting(reader.offset..<reader.end)
                 if replica.balance.meter.count(1) { sampleQuery(body, to: replica) }
                 output.responseRoom = room ?? responses.slow.room
+                output.awaitsFence = awaitsFence(replica)
                 replica.machine.query(body, ticket: ticket, output: output)
                 if output.requestedBytes > 0 || !output.reads.isEmpty {
                     recordSlow(SlowQueries.ID(query: query, sender: sender), bytes, ticket)

@@ -317,6 +317,9 @@ package final class MachineOutput {
     package var responseRoom = ResponseRoom.available
     /// The size of the large response for which the current query has requested room, or 0.
     package var requestedBytes = 0
+    /// Whether commands of a dead node may still be applied after the current query. The host sets
+    /// it.
+    package var awaitsFence = false
 
     package init(sendBuffer: SendBuffer) { self.sendBuffer = sendBuffer }
 

@@ -47,10 +47,10 @@ enum PlanPlace {
 struct DirectPublisher {
     fileprivate var generation: UInt32 = 0
     fileprivate var newestLeg: Int32 = -1
-    /// `ShortcutTable.queryCount` when its last publish that was not direct completed. Only a later
-    /// query knows all that it has stored.
+    /// `ShortcutTable.queryCount` when it started, or when its last publish that was not direct
+    /// completed. Only a later query knows all that its client has stored.
     var storedAtQuery = UInt64.max
-    /// When its last publish completed; see `LatencyMetrics.stamp`.
+    /// When it started, or its last publish completed; see `LatencyMetrics.stamp`.
     var idleSince: UInt32 = 0
     /// When it last waited for its stored publishes, in the same units.
     var drainedAt: UInt32 = 0
@@ -60,7 +60,8 @@ struct DirectPublisher {
     /// While it has none open, a value above 1 says that its last publishes overlapped.
     var runLength: UInt8 = 0
     /// Its publishes that were stored only because no query was new enough. It is `max` while the
-    /// connection waits for queries instead, until one of its publishes is stored nevertheless.
+    /// connection waits for queries instead, as a new one does, until one of its publishes is
+    /// stored nevertheless.
     var staleCount: UInt8 = 0
     /// Its publishes behind a stored one, since its last pause or look at the shortcuts.
     var overlapCount: UInt8 = 0

@@ -14,11 +14,12 @@ struct DirectRate {
 
     mutating func add(_ messages: Int) { count += UInt64(messages) }
 
-    /// Ends the current period if it has lasted for `span`.
-    mutating func measure(over span: Duration, now: Instant) {
-        guard since + span <= now else { return }
+    /// Ends the current period if it has lasted for `span`. Returns whether it did.
+    mutating func measure(over span: Duration, now: Instant) -> Bool {
+        guard since + span <= now else { return false }
         let milliseconds = max(now.nanoseconds(since: since) / 1_000_000, 1)
         value = exchange(&count, with: 0) * 1_000_000 / UInt64(milliseconds)
         since = now
+        return true
     }
 }

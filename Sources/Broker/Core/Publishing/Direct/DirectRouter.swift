@@ -23,8 +23,9 @@ import Policy
 /// ```
 /// These rules keep a publisher's messages in order:
 /// - A message goes directly only if all earlier open publishes of its connection have.
-/// - The shortcut's query must follow the connection's last stored publish, and there must be one.
-///   The message then waits at the subscriber for the entries that the query has found.
+/// - The shortcut's query must follow the connection's CONNACK, any earlier will of its client, and
+///   its last stored publish. The message then waits at the subscriber for the entries that the
+///   query has found. Those include the publishes of earlier connections.
 /// - Open messages to one queue take one way. Any other message for a queue waits in its
 ///   `PublishLine` until they have their responses, and so does the connection's departure.
 ///
@@ -84,6 +85,24 @@ final class DirectRouter {
     /// Whether `recordOutcome` must be called.
     var awaitsOutcomes: Bool { shortcuts.queryCount > 0 || legs.hasPublishers }
 
+    /// Called at CONNACK, and again when an earlier will has been published. All that the client ID
+    /// has sent before is in its queues then.
+    @inline(__always)
+    func recordStart(of ref: SessionRef) {
+        if !shortcuts.isEmpty || legs[ref] != nil { start(ref, pause: 0) }
+    }
+
+    /// Makes the connection's next message wait for a query, instead of being stored.
+    @inline(never)
+    private func start(_ ref: SessionRef, pause: UInt32) {
+        legs.add(ref)
+        legs.change(ref) {
+            $0.storedAtQuery = shortcuts.queryCount
+            $0.staleCount = .max
+            $0.idleSince = LatencyMetrics.stamp(services.now) &- pause
+        }
+    }
+
     // MARK: Choosing
 
     /// Chooses for a client's QoS 1 or 2 publish whose plan has queues.
@@ -102,7 +121,10 @@ final class DirectRouter {
             return known?.hasLegs == true || drains(&message, plan, ref, behind: earlier)
                 ? .wait : .store
         }
-        guard findShortcuts(&message, plan), let publisher = known else { return otherwise }
+        guard findShortcuts(&message, plan) else { return otherwise }
+        // It has connected before this worker had a shortcut, and has no publish open.
+        if known == nil { start(ref, pause: patientPause) }
+        guard let publisher = known ?? legs[ref] else { return otherwise }
         let pause = LatencyMetrics.stamp(services.now) &- publisher.idleSince
         isPatient = publisher.openCount == 0 && pause >= patientPause
         if publisher.openCount > 0 { return continueRun(of: publisher, ref) ? .direct : otherwise }
@@ -118,6 +140,7 @@ final class DirectRouter {
         else {
             legs.change(ref) { $0.staleCount = .max }
             shortcuts.hold(line: message.publisherHash, for: stale)
+            recordBypass(of: message, plan)
             return .wait
         }
         legs.change(ref) { $0.staleCount = min($0.staleCount, .max - 2) + 1 }
@@ -278,10 +301,17 @@ final class DirectRouter {
         }
         // Each message counts like a stored copy towards the connection's share of the turn.
         services.metrics.storedOut &+= UInt64(choices.count * count)
-        if let plan = progress.source?.plan, plan.ownTokens.isEmpty, plan.addresses.isEmpty {
-            services.input.wakeUps.recordBypass()
-        }
+        if let plan = progress.source?.plan { recordBypass(of: message, plan) }
         for choice in choices { send(&message, batch, count: count, choice, from: ref, tracker) }
+    }
+
+    /// Describes the current read, which a message that has waited in its line is not part of.
+    @inline(__always)
+    private func recordBypass(of message: borrowing Message, _ plan: RoutePlan) {
+        let publisher = message.publisherHash
+        guard plan.ownTokens.isEmpty, plan.addresses.isEmpty, !router.lines.contains(publisher)
+        else { return }
+        services.input.wakeUps.recordBypass()
     }
 
     private func send(

@@ -28,6 +28,8 @@ final class ShortcutTable {
         wayCount = services.options.seed
     }
 
+    var isEmpty: Bool { shortcuts.isEmpty }
+
     /// Records that a queue has a message, and returns its shortcut if that is open.
     func open(_ name: QueueName) -> Shortcut? {
         guard let shortcut = find(name) else { return nil }
@@ -129,7 +131,6 @@ final class ShortcutTable {
         if isIdle, shortcut.wantedAt + limits.busyTime <= services.now {
             remove(shortcut)
         } else if shortcut.wantedAt >= shortcut.queriedAt || !isIdle {
-            if !shortcut.isRefreshDue { shortcut.pace.review() }
             query(shortcut)
         } else {
             shortcut.isRefreshDue = false
@@ -143,7 +144,10 @@ final class ShortcutTable {
         shortcut.queriedAt = services.now
         shortcut.isQuerying = true
         shortcut.isRefreshDue = false
-        shortcut.rate.measure(over: limits.refreshInterval, now: services.now)
+        // New connections may cause so many queries that the timer never fires.
+        if shortcut.rate.measure(over: limits.refreshInterval, now: services.now) {
+            shortcut.pace.review()
+        }
         let query = ShortcutQuery(
             queue: shortcut.queue, incarnation: shortcut.version, asker: services.address,
             rate: shortcut.rate.value)

@@ -122,7 +122,9 @@ extension PublishRouter {
     /// `outcome` is nil if it is not known.
     func handleEarlierWill(_ outcome: OutboxOutcome?, _ session: SessionHandle) {
         if outcome?.state == .accepted {
-            session.pointee.flags.remove(.awaitsEarlierWill)
+            if session.pointee.flags.remove(.awaitsEarlierWill) != nil {
+                direct.recordStart(of: session.ref)
+            }
             CoverageMark.earlierWillAwaited.reach()
             return services.resumeInput(session, from: .earlierWill)
         }
