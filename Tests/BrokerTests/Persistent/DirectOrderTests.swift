@@ -13,14 +13,16 @@ struct DirectOrderTests {
         let publisher: RigClient
         let subscribers: [RigClient]
         private(set) var (leader, sender, receiver) = (0, 1, 2)
+        /// A fourth node, which leads nothing.
+        private(set) var spare: Int?
         private let filter: String
-        private var sentCount = 0
+        private(set) var sentCount = 0
 
-        init(filter: String, members: Int = 1) throws {
+        init(filter: String, members: Int = 1, nodes: Int = 3) throws {
             var options = RigOptions()
-            (options.nodes, options.workers, options.rangesPerStore) = (3, 1, 1)
+            (options.nodes, options.workers, options.rangesPerStore) = (nodes, 1, 1)
             options.mimicsShell = true
-            options.versions = Array(repeating: .supported, count: 3)
+            options.versions = Array(repeating: .supported, count: nodes)
             options.direct.deadline = .milliseconds(400)
             options.direct.quickTime = .milliseconds(400)
             options.direct.refreshInterval = .seconds(60)
@@ -34,7 +36,14 @@ struct DirectOrderTests {
             wait(milliseconds: 2_000)
             let range = try #require(rig.rigWorkers[0].worker.client.map[.inbox].first)
             leader = try #require(rig.rigWorkers.firstIndex { $0.worker.address == range.leader })
-            (sender, receiver) = ((leader + 1) % 3, (leader + 2) % 3)
+            var others = (1..<nodes).map { (leader + $0) % nodes }
+            if nodes > 3 {
+                let map = rig.rigWorkers[0].worker.client.map
+                let leaders = (map[.system] + map[.dist]).map(\.leader)
+                spare = others.first { !leaders.contains(rig.rigWorkers[$0].worker.address) }
+                others.removeAll { $0 == spare }
+            }
+            (sender, receiver) = (others[0], others[1])
             publisher.connect(to: sender)
             for subscriber in subscribers { start(subscriber) }
             try goDirect()
@@ -56,7 +65,7 @@ struct DirectOrderTests {
             try #require(directCount > before)
         }
 
-        private var directCount: UInt64 { rig.rigWorkers[sender].worker.metrics[.deliveriesDirect] }
+        var directCount: UInt64 { rig.rigWorkers[sender].worker.metrics[.deliveriesDirect] }
 
         func wait(milliseconds: Int) {
             let end = rig.now + .milliseconds(milliseconds)
@@ -66,9 +75,14 @@ struct DirectOrderTests {
         /// A retained message is always stored.
         @discardableResult
         func publish(retain: Bool = false, waiting milliseconds: Int = 60) -> String {
-            sentCount += 1
-            publisher.publish("a", "\(sentCount)", qos: .atLeastOnce, retain: retain)
+            publisher.publish("a", nextPayload(), qos: .atLeastOnce, retain: retain)
             if milliseconds > 0 { wait(milliseconds: milliseconds) }
+            return "\(sentCount)"
+        }
+
+        /// Takes the payload of a message that `publish` does not send.
+        func nextPayload() -> String {
+            sentCount += 1
             return "\(sentCount)"
         }
 
@@ -100,6 +114,48 @@ struct DirectOrderTests {
             scene.wait(milliseconds: 100)
         }
         scene.publish()
+        scene.expectAll()
+    }
+
+    @Test("a first message follows a will that is stored after CONNACK", arguments: filters)
+    func will(filter: String) throws {
+        let scene = try Triangle(filter: filter)
+        // A retained will takes two commits, and the next CONNACK only one.
+        let will = WillMessage(
+            topic: Array("a".utf8), payload: Array("\(scene.sentCount + 2)".utf8),
+            qos: .atLeastOnce, retain: true)
+        scene.publisher.cut()
+        scene.publisher.connect(to: scene.sender) { $0.will = will }
+        let other = RigClient(scene.rig, "other")
+        other.connect(to: scene.sender)
+        scene.wait(milliseconds: 100)
+        for node in 0..<3 { scene.rig.slowDisk(of: node, syncTime: .milliseconds(30)) }
+        scene.block((scene.leader, scene.receiver))
+        scene.publisher.cut()
+        scene.publisher.connect(to: scene.sender)
+        #expect(scene.rig.settle([scene.publisher], 40_000) { scene.publisher.isConnected })
+        // Its query comes between CONNACK and the will.
+        other.publish("a", scene.nextPayload(), qos: .atLeastOnce)
+        _ = scene.nextPayload()
+        scene.publish(waiting: 300)
+        scene.expectAll()
+    }
+
+    @Test("a first message is stored while the log may hold inserts of a dead node")
+    func fence() throws {
+        let scene = try Triangle(filter: "a", nodes: 4)
+        let spare = try #require(scene.spare)
+        scene.publisher.cut()
+        scene.publisher.connect(to: scene.sender)
+        scene.rig.kill(spare, losesPower: true)
+        scene.wait(milliseconds: 1_000)
+        for node in 0..<4 { scene.rig.slowDisk(of: node, syncTime: .milliseconds(60)) }
+        let host = scene.rig.rigWorkers[scene.leader].worker.host
+        let dead = scene.rig.id(of: spare)
+        #expect(scene.rig.run(40_000) { !host.nodeRegistry.alive.contains(dead) })
+        let before = scene.directCount
+        scene.publish(waiting: 400)
+        #expect(scene.directCount == before)
         scene.expectAll()
     }
 

@@ -60,15 +60,16 @@ struct SimulationTests {
 
     @Test(
         "a good part of the workload `direct` bypasses its queues",
-        arguments: ["direct", "gatewayWindow"])
+        arguments: ["direct", "gatewayWindow", "sensorsAlone"])
     func bypassing(word: String) throws {
         var owed = OwedShares()
         for seed: UInt64 in 1...12 {
             let words = [word, "directDeadline"]
             let drawn = try #require(ScenarioDraw.scenario(seed: seed, with: words))
-            // The gateway's messages are judged apart from those of the other publishers.
+            // The gateway and the sensors are judged apart from the other publishers.
+            let others = ["gatewayWindow", "sensors"].filter { !word.hasPrefix($0) }
             let lines = drawn.description.split(separator: "\n").filter {
-                word == "gatewayWindow" || !$0.hasPrefix("gatewayWindow")
+                !others.contains(where: $0.hasPrefix)
             }
             owed.merge(try SimulatedScenario(parsing: lines.joined(separator: "\n")).run().owed)
         }

@@ -68,6 +68,8 @@ package struct ScenarioDraw {
         if !scenario.has(.directDeadline) { draw(.directDelivery, [1], percent: 70) }
         if scenario.workloads.contains(.direct) { draw(.gatewayWindow, [4, 10, 20], percent: 60) }
         if scenario.has(.sharedGroups) { draw(.sharedWindow, [2, 8], percent: 50) }
+        if scenario.workloads.contains(.direct) { draw(.sensors, [2, 4], percent: 70) }
+        if scenario.has(.sensors) { draw(.sensorsAlone, [1], percent: 25) }
         if mayHaveTraits { scenario.drawTraits() }
         scenario.faults.sort { $0.start < $1.start }
     }

@@ -65,6 +65,8 @@ enum Setting: Int, CaseIterable {
     case slowPerMille, reconnectPerMille
     /// For `direct`: the open messages of a further publisher, which sends batches to one session.
     case gatewayWindow
+    /// For `direct`: the number of `Sensor`s, and whether all other publishers are silent.
+    case sensors, sensorsAlone
     /// For `backlogs`, which also takes `memberWindow`: `MaxSendWindow` at first, and later.
     case sendWindow, laterSendWindow
     /// For `backlogs`: the slow member acknowledges and reconnects until its session ends.

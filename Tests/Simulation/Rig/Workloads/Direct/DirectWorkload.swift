@@ -3,12 +3,13 @@ import MQTT
 
 private let tenant = WorkloadKind.direct.tenant
 
-/// Publishers that pause between bursts, and `FickleSubscriber`s with own queues and in groups, so
-/// that messages change between direct delivery and their queues.
+/// Publishers that pause between bursts, `Sensor`s, and `FickleSubscriber`s with own queues and in
+/// groups, so that messages change between direct delivery and their queues.
 final class DirectWorkload: Workload {
     private static let topics = ["own/one", "own/both", "jobs", "jobs", "ordered"]
     /// Only one session reads these, so the messages of one step form a batch.
     private static let gatewayTopics = ["own/one", "own/one", "own/two"]
+    private static let sensorTopics = ["own/one", "jobs", "ordered", "own/both"]
     private static let gatewayNumber = 3
     /// A reader with a tiny Receive Maximum could not finish a longer backlog within the run.
     private static let gatewayLeadMax = 100
@@ -20,6 +21,7 @@ final class DirectWorkload: Workload {
 
     private let world: World
     private let publishers: [SteadyClient]
+    private let sensors: [Sensor]
     private let readers: [FickleSubscriber]
     /// The first member of each group never unsubscribes.
     private let groups: [[FickleSubscriber]]
@@ -38,6 +40,9 @@ final class DirectWorkload: Workload {
         publishers[0].actor.will = WillMessage(
             topic: Array("unread".utf8), payload: [], qos: .atLeastOnce, retain: false)
         progress = publishers.map { _ in (0, 0) }
+        sensors = (0..<world.scenario[.sensors]).map {
+            Sensor(world, number: $0, topic: Self.sensorTopics[$0 % Self.sensorTopics.count])
+        }
         readers = ["own/#", "own/both"].enumerated().map {
             FickleSubscriber(world, "reader-\($0)", filter: $1)
         }
@@ -56,6 +61,7 @@ final class DirectWorkload: Workload {
 
     var isSettled: Bool {
         publishers.allSatisfy(\.actor.isSettled) && subscribers.allSatisfy(\.isSettled)
+            && sensors.allSatisfy(\.isSettled)
     }
 
     private var leadersMayMove: Bool {
@@ -65,10 +71,13 @@ final class DirectWorkload: Workload {
 
     func act(_ random: inout SeededRandom, _ journal: inout Journal) {
         for subscriber in subscribers { subscriber.act(&random, &journal) }
+        for sensor in sensors { sensor.act(&random, &journal) }
         for (number, publisher) in publishers.enumerated() {
             publisher.act(&random, &journal)
             checkProgress(of: number, &journal)
-            guard world.isLoaded, publisher.canPublish else { continue }
+            guard world.isLoaded, publisher.canPublish, !world.scenario.has(.sensorsAlone) else {
+                continue
+            }
             if number == Self.gatewayNumber {
                 if random.chance(percent: 10) { publishBatch(publisher, &random, &journal) }
             } else if random.below(1_000) < (publisher.client.sending.isEmpty ? 50 : 4) {
@@ -126,8 +135,9 @@ final class DirectWorkload: Workload {
     // MARK: Checks
 
     func verify(_ journal: inout Journal) {
-        for publisher in publishers { journal.recordAcknowledged(publisher.actor) }
-        for client in publishers.map(\.client) + subscribers.map(\.client) {
+        let senders = publishers.map(\.actor) + sensors.map(\.actor)
+        for sender in senders { journal.recordAcknowledged(sender) }
+        for client in senders.map(\.client) + subscribers.map(\.client) {
             for complaint in client.complaints { journal.failRegardless(complaint) }
         }
         let isCalm = !world.isDisturbed(since: 0) && !leadersMayMove
