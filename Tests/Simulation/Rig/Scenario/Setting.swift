@@ -71,6 +71,8 @@ enum Setting: Int, CaseIterable {
     case sendWindow, laterSendWindow
     /// For `backlogs`: the slow member acknowledges and reconnects until its session ends.
     case busyMember
+    /// For `backlogs`: the group is one of `$share`.
+    case unorderedGroup
     /// For `sessions`: the Receive Maximum of the members of `sharedGroups` that come and go.
     case sharedWindow
 

@@ -94,6 +94,7 @@ enum WorkloadKind: String, CaseIterable {
             [
                 (.memberWindow, [1, 3, 10], 75), (.sendWindow, [2, 8], 55),
                 (.laterSendWindow, [1, 4, 16], 55), (.busyMember, [1], 60),
+                (.unorderedGroup, [1], 25),
             ]
         default: []
         }
