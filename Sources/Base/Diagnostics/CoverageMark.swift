@@ -10,6 +10,7 @@ package enum CoverageMark: String, CaseIterable, Sendable {
     // Inboxes
     case streamMovedInSplit, queueMovedInSplit, bodyCopiedInSplit, ownerAnnounced
     case ownersFenced, claimRepeated, leaseReturned, leaseRefused, groupAwaitsMembers
+    case transferRepeated, takeReplaced
 
     // Connections
     case earlyAcknowledgement, downloadAbandoned, slowConsumerDisconnected, readAhead
