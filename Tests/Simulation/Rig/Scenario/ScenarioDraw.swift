@@ -71,6 +71,7 @@ package struct ScenarioDraw {
         if scenario.workloads.contains(.direct) { draw(.sensors, [2, 4], percent: 70) }
         if scenario.has(.sensors) { draw(.sensorsAlone, [1], percent: 25) }
         if mayHaveTraits { scenario.drawTraits() }
+        if mayHaveTraits { draw(.pacedWrites, [1], percent: 40) }
         scenario.faults.sort { $0.start < $1.start }
     }
 

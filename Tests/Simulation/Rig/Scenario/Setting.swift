@@ -24,6 +24,8 @@ enum Setting: Int, CaseIterable {
     case lateMailPercent, mailDelayMilliseconds, lateLoginPercent, lateThreadPercent
     /// The requests that range hosts drop, reject or delay.
     case hostFaultPercent
+    /// Commands wait for each other, as on a busy node.
+    case pacedWrites
 
     // MARK: Limits
 
