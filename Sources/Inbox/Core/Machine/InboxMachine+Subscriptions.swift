@@ -157,7 +157,9 @@ extension InboxMachine {
     private func isBusy(
         _ index: Int32, _ filter: [UInt8], before number: UInt64, _ output: MachineOutput
     ) -> Bool {
-        guard let extras = sessions[index].pointee.extras else { return false }
+        guard let extras = sessions[index].pointee.extras,
+            extras.intents.mayHaveIntent(before: number)
+        else { return false }
         let numbers = extras.intents.numbers(of: filter)
         let incarnation = sessions[index].pointee.incarnation
         guard let oldest = numbers.first(where: { extras.intents[$0]?.incarnation == incarnation }),
@@ -253,14 +255,22 @@ extension InboxMachine {
         let session = sessions[index]
         result.incarnation = session.pointee.incarnation
         let isStored = session.pointee.hasQueue
-        let last = Dictionary(
+        result.items.reserveCapacity(command.intents.count)
+        lazy var last = Dictionary(
             command.intents.enumerated().map { (ByteKey($0.element.filter), $0.offset) },
             uniquingKeysWith: { $1 })
         for (position, intent) in command.intents.enumerated() {
             let done = removeIntent(index, intent.number, output)
             let filter = done?.subscription.filter ?? intent.filter
-            let wanted = isStored ? session.pointee.bytes.subscription(filter) : nil
-            result.items.append(.init(wasOpen: done != nil, isWanted: wanted != nil))
+            let isWanted = isStored && session.pointee.bytes.hasSubscription(filter)
+            result.items.append(.init(wasOpen: done != nil, isWanted: isWanted))
+            // Nothing can have overtaken a change that its own worker has completed in time.
+            if let done, !command.isLate, isStored, done.incarnation == result.incarnation,
+                done.carrier != .move
+            {
+                continue
+            }
+            let wanted = isWanted ? session.pointee.bytes.subscription(filter) : nil
             // Intents in one command were applied by one worker in this order, so only the last one
             // for each filter matters.
             if let later = last[ByteKey(filter)], later > position { continue }

@@ -8,16 +8,25 @@ import Base
 struct IntentList {
     typealias Intent = SessionExtras.Intent
 
-    /// A list with more slots gets an index by filter.
+    private struct Slot {
+        let number: UInt64
+        var intent: Intent?
+    }
+
+    /// A list with more slots gets an index when it is first searched for a filter. The intents of
+    /// one SUBSCRIBE are usually completed before that.
     private static var scannedMax: Int { 8 }
 
     /// Sorted by number. At most half of them are gaps.
-    private var slots: [(number: UInt64, intent: Intent?)] = []
+    private var slots: [Slot] = []
     /// The ascending numbers of each filter's intents. Either complete or empty.
     private var numbersByFilter: [ByteKey: [UInt64]] = [:]
     private(set) var count = 0
 
     var isEmpty: Bool { count == 0 }
+
+    /// Whether an intent may have a lower number. Completed ones may still count.
+    func mayHaveIntent(before number: UInt64) -> Bool { !slots.isEmpty && slots[0].number < number }
 
     /// The intents whose numbers are at least `number`.
     func all(from number: UInt64 = 0) -> [Intent] {
@@ -25,7 +34,10 @@ struct IntentList {
     }
 
     /// The ascending numbers of the intents that change the route of a filter.
-    func numbers(of filter: [UInt8]) -> [UInt64] {
+    mutating func numbers(of filter: [UInt8]) -> [UInt64] {
+        if numbersByFilter.isEmpty, slots.count > Self.scannedMax {
+            for intent in all() { index(intent) }
+        }
         guard numbersByFilter.isEmpty else { return numbersByFilter[ByteKey(filter)] ?? [] }
         return slots.compactMap { $0.intent?.subscription.filter == filter ? $0.number : nil }
     }
@@ -37,13 +49,9 @@ struct IntentList {
 
     /// The intent's number must be above all others.
     mutating func append(_ intent: Intent) {
-        slots.append((intent.number, intent))
+        slots.append(Slot(number: intent.number, intent: intent))
         count += 1
-        if !numbersByFilter.isEmpty {
-            index(intent)
-        } else if slots.count > Self.scannedMax {
-            for intent in all() { index(intent) }
-        }
+        if !numbersByFilter.isEmpty { index(intent) }
     }
 
     /// Replaces the intent that has the same number and filter.
@@ -54,11 +62,14 @@ struct IntentList {
     }
 
     mutating func remove(_ number: UInt64) -> Intent? {
-        guard let intent = self[number] else { return nil }
-        slots[position(of: number)].intent = nil
+        let at = position(of: number)
+        guard at < slots.count, slots[at].number == number, let intent = slots[at].intent.take()
+        else { return nil }
         count -= 1
         let key = ByteKey(intent.subscription.filter)
-        if var numbers = numbersByFilter.removeValue(forKey: key), numbers.count > 1 {
+        if !numbersByFilter.isEmpty, var numbers = numbersByFilter.removeValue(forKey: key),
+            numbers.count > 1
+        {
             numbers.removeAll { $0 == number }
             numbersByFilter[key] = numbers
         }

@@ -42,9 +42,9 @@ struct PackedSubscriptions {
     }
 
     /// The bytes of the subscription to `wanted`. If there is none, the range is empty and lies
-    /// where that subscription belongs.
-    func range(of wanted: [UInt8]) -> Range<Int> {
-        var offset = 0
+    /// where that subscription belongs. The subscriptions before `start` must sort before it.
+    func range(of wanted: [UInt8], from start: Int = 0) -> Range<Int> {
+        var offset = start
         while offset < bytes.count {
             let order = wanted.withUnsafeBytes { KeyOrder.compare($0, filter(at: offset)) }
             if order == 0 { return offset..<end(of: offset) }

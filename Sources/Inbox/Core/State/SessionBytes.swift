@@ -137,6 +137,10 @@ struct SessionBytes: ~Copyable {
         if let pages { pages.subscription(filter) } else { packed.subscription(filter) }
     }
 
+    func hasSubscription(_ filter: [UInt8]) -> Bool {
+        if let pages { pages.contains(filter) } else { !packed.range(of: filter).isEmpty }
+    }
+
     /// Calls `body` with each subscription after the first `skip`, in filter order, until it
     /// returns false.
     func forEachSubscription(skipping skip: Int = 0, _ body: (StoredSubscription) -> Bool) {

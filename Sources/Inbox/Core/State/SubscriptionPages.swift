@@ -3,7 +3,8 @@ import RangeAPI
 
 /// The subscriptions of a session that has too many for one list of `PackedSubscriptions`.
 ///
-/// A lookup or change is a binary search for the page and a scan of that page. Owned by a
+/// A lookup or change is a binary search for the page and a scan of that page. It continues from
+/// the last one if it can, because the filters of a packet tend to ascend. Owned by a
 /// `SessionBytes`, and bounded by the tenant's limit on filters. Invariant: the pages are in filter
 /// order, and none is empty.
 final class SubscriptionPages {
@@ -18,31 +19,53 @@ final class SubscriptionPages {
     }
 
     private var pages: [Page] = []
+    /// The place of a subscription that was used last, or the start of a page.
+    private var recent = (page: 0, offset: 0)
 
     var isEmpty: Bool { pages.isEmpty }
     var byteCount: Int { pages.reduce(0) { $0 + $1.bytes.capacity } }
 
     /// The last page that does not start after `filter`, or else the first. One must exist.
     private func page(of filter: [UInt8]) -> Int {
-        let next = (1..<pages.count).partitionPoint { page in
-            pages[page].read { list in
-                filter.withUnsafeBytes { KeyOrder.compare(list.filter(at: 0), $0) > 0 }
-            }
-        }
+        let next = (1..<pages.count).partitionPoint { sorts(filter, beforePage: $0) }
         return next - 1
     }
 
+    private func sorts(_ filter: [UInt8], beforePage page: Int, offset: Int = 0) -> Bool {
+        pages[page].read { list in
+            filter.withUnsafeBytes { KeyOrder.compare(list.filter(at: offset), $0) > 0 }
+        }
+    }
+
+    /// The page of a filter, and its `PackedSubscriptions.range` there. A page must exist.
+    private func place(of filter: [UInt8]) -> (page: Int, range: Range<Int>) {
+        if sorts(filter, beforePage: recent.page, offset: recent.offset)
+            || recent.page + 1 < pages.count && !sorts(filter, beforePage: recent.page + 1)
+        {
+            recent = (page(of: filter), 0)
+        }
+        let range = pages[recent.page].read { $0.range(of: filter, from: recent.offset) }
+        if !range.isEmpty { recent.offset = range.lowerBound }
+        return (recent.page, range)
+    }
+
+    func contains(_ filter: [UInt8]) -> Bool { !isEmpty && !place(of: filter).range.isEmpty }
+
     func subscription(_ filter: [UInt8]) -> StoredSubscription? {
-        isEmpty ? nil : pages[page(of: filter)].read { $0.subscription(filter) }
+        guard !isEmpty else { return nil }
+        let (at, range) = place(of: filter)
+        return range.isEmpty ? nil : pages[at].read { $0.subscription(at: range.lowerBound) }
     }
 
     /// Adds a subscription, or replaces the one with the same filter.
     func put(_ subscription: StoredSubscription) {
+        let (at, old) = isEmpty ? (0, 0..<0) : place(of: subscription.filter)
         if isEmpty { pages.append(Page(bytes: [], count: 0)) }
-        let at = page(of: subscription.filter)
-        let old = pages[at].read { $0.range(of: subscription.filter) }
-        pages[at].bytes.replaceSubrange(old, with: PackedSubscriptions.pack(subscription).array)
+        PackedSubscriptions.pack(subscription).withSpan {
+            pages[at].bytes.replaceSubrange(old, with: $0.borrowedBytes)
+        }
         if old.isEmpty { pages[at].count += 1 }
+        recent = (at, old.lowerBound)
         divideIfFull(at)
     }
 
@@ -53,13 +76,14 @@ final class SubscriptionPages {
         let cut = page.read { $0.offset(skipping: kept) }
         pages[at] = Page(bytes: Array(page.bytes[..<cut]), count: kept)
         pages.insert(Page(bytes: Array(page.bytes[cut...]), count: page.count - kept), at: at + 1)
+        recent = (at, 0)
     }
 
     func remove(_ filter: [UInt8]) {
         guard !isEmpty else { return }
-        let at = page(of: filter)
-        let old = pages[at].read { $0.range(of: filter) }
+        let (at, old) = place(of: filter)
         guard !old.isEmpty else { return }
+        recent = (0, 0)
         pages[at].bytes.removeSubrange(old)
         pages[at].count -= 1
         if pages[at].count == 0 {

@@ -45,19 +45,21 @@ extension SubscriptionHandler {
         var replacing: [Int] = []
         // The packet may contain a filter twice. Both occurrences must go into one command, because
         // the intent of the first would block the second in a separate command.
-        var isAdding: [ByteKey: Bool] = [:]
+        var seen = Set<ByteKey>(minimumCapacity: open.count)
+        var refused = Set<ByteKey>()
         for position in open {
             // Save the granted QoS in the options, because the code may later be replaced by a
             // failure code.
             let entry = task.entries[position]
             task.entries[position].options = entry.grantedOptions
             let key = ByteKey(entry.filter)
-            let hasRoom = isAdding[key] ?? reserveSubscription(task, position, session)
-            isAdding[key] = hasRoom
-            if hasRoom {
-                adding.append(position)
-            } else {
+            if seen.insert(key).inserted, !reserveSubscription(task, position, session) {
+                refused.insert(key)
+            }
+            if refused.contains(key) {
                 replacing.append(position)
+            } else {
+                adding.append(position)
             }
         }
         // `noneNew` is a sentinel, so stay below it.
