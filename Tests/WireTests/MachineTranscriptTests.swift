@@ -117,6 +117,12 @@ struct MachineTranscriptTests {
         }
         transcript.ask("match", match)
         transcript.ask("list", list)
+        let probe = Codec.written {
+            RetainProbe.begin(tenant: tenant, into: &$0)
+            $0.append(lengthPrefixed16: topic)
+            $0.append(lengthPrefixed16: Array("a/x".utf8))
+        }
+        transcript.ask("probe", probe)
     }
 
     @Test("the system store writes its recorded results and rows")

@@ -23,6 +23,8 @@ extension ClusterVersion {
     @inlinable package var marksCopiedRetained: Bool { self >= .confinement }
     /// The route changes of one request share a command in each range.
     @inlinable package var joinsRouteChanges: Bool { self >= .confinement }
+    /// One query finds which of many topics have a retained message.
+    @inlinable package var probesRetained: Bool { self >= .confinement }
     /// A group keeps what a former member has taken, until it knows that the member has it.
     @inlinable package var settlesTransfers: Bool { self >= .confinement }
 }

@@ -285,6 +285,13 @@ package enum RetainKeys {
         }
     }
 
+    /// Writes `routingKey`.
+    package static func append(tenant: [UInt8], topic: [UInt8], into writer: inout ByteWriter) {
+        tenant.withUnsafeBytes { tenant in
+            topic.withUnsafeBytes { append(tenant: tenant, topic: $0, into: &writer) }
+        }
+    }
+
     static func key(
         tenant: UnsafeRawBufferPointer, topic: UnsafeRawBufferPointer
     ) -> [UInt8] {

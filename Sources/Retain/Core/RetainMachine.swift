@@ -421,6 +421,9 @@ package final class RetainMachine: RangeMachine {
             guard version == RetainQuery.formatVersion else { throw ByteShortage() }
             metrics.queries += 1
             let tenant = query.array(try reader.takeLengthPrefixed16(query))
+            if op == RetainProbe.op {
+                return try respondToProbe(query, &reader, tenant, ticket, output)
+            }
             guard op == RetainQuery.match || op == RetainQuery.list else {
                 throw ByteShortage()
             }
@@ -429,6 +432,25 @@ package final class RetainMachine: RangeMachine {
         } catch {
             metrics.unreadableMessages += 1
             output.respond(ticket) { $0.append(UInt8(0)) }
+        }
+    }
+
+    private func respondToProbe(
+        _ query: RawSpan, _ reader: inout ByteReader, _ tenant: [UInt8], _ ticket: QueryTicket,
+        _ output: MachineOutput
+    ) throws(ByteShortage) {
+        let number = index.tenant(tenant)
+        var answers: [UInt8] = []
+        while !reader.isAtEnd {
+            let topic = query.extracting(try reader.takeLengthPrefixed16(query).range).borrowedBytes
+            answers.append(number.flatMap { index.find($0, topic) } == nil ? 0 : 1)
+        }
+        output.searchVisitsLeft -= answers.count
+        output.respond(ticket) { writer in
+            writer.append(RetainQuery.formatVersion)
+            writer.append(RetainProbe.op)
+            (rangeEnd ?? []).withRawSpan { writer.append(lengthPrefixed32: $0) }
+            writer.append(answers)
         }
     }
 

@@ -11,6 +11,7 @@ struct ReplayTable {
         /// All replays of the session, including those in the two lists below. Each is at its
         /// `slot`.
         private(set) var active: [ReplayTask] = []
+        var probes: [ReplayProbe] = []
         /// Replays that wait until the client has consumed earlier messages.
         var waitingForClient: [ReplayTask] = []
         /// Replays that wait because pages in flight may fill the client's window.
@@ -92,11 +93,34 @@ struct ReplayTable {
     }
 
     private mutating func keepIfNeeded(_ entry: Entry, _ session: SessionHandle) {
-        if entry.active.isEmpty, !session.pointee.pause.isFor(.busy) {
+        if entry.active.isEmpty, entry.probes.isEmpty, !session.pointee.pause.isFor(.busy) {
             session.pointee.flags.remove(.replays)
         } else {
             entries[session.pointee.generation] = entry
         }
+    }
+
+    // MARK: Probes
+
+    mutating func start(_ probe: ReplayProbe, _ session: SessionHandle) {
+        session.pointee.flags.insert(.replays)
+        entries[session.pointee.generation, default: Entry()].probes.append(probe)
+    }
+
+    /// Returns false if the probe has been taken.
+    mutating func finish(_ probe: ReplayProbe, _ session: SessionHandle) -> Bool {
+        let generation = session.pointee.generation
+        guard let index = entries[generation]?.probes.firstIndex(where: { $0 === probe }) else {
+            return false
+        }
+        entries[generation]?.probes.remove(at: index)
+        return true
+    }
+
+    mutating func takeProbes(_ session: SessionHandle) -> [ReplayProbe] {
+        guard session.pointee.flags.contains(.replays) else { return [] }
+        defer { entries[session.pointee.generation]?.probes = [] }
+        return entries[session.pointee.generation]?.probes ?? []
     }
 
     // MARK: Persistent sessions

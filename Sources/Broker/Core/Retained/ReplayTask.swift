@@ -69,6 +69,10 @@ final class ReplayTask {
         filter.contains { $0 == UInt8(ascii: "+") || $0 == UInt8(ascii: "#") }
     }
 
+    static func namesOneTopic(_ filter: [UInt8]) -> Bool {
+        !hasWildcard(filter) && !SharedName.hasPrefix(filter)
+    }
+
     /// Identifies the next page in `PageSizes`. The ranges of one filter differ in what they hold.
     func sizeKey(_ tenant: TenantSlot, _ hash: TableHash) -> UInt64 {
         let range = position.key.withUnsafeBytes { hash.hash($0, salt: UInt64(tenant.index)) }

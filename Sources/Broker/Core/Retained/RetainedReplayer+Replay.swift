@@ -28,29 +28,42 @@ extension RetainedReplayer {
     func startReplays(
         _ entries: [SubscribeTask.Entry], _ holder: SubscribeTask, _ session: SessionHandle
     ) {
-        // If a filter appears twice, the last occurrence wins.
-        var last: [ByteKey: Int] = [:]
+        guard session.pointee.phase == .live else { return }
+        let isProbed =
+            entries.count >= ReplayProbe.topicsMin && sendBuffer.versions.active.probesRetained
         var open: [Int] = []
-        for position in entries.indices where session.pointee.phase == .live {
-            let filter = entries[position].filter
-            if isKnownToMatchNothing(filter, session.pointee.tenant) {
-                reportMatches(0, of: filter, entries[position].grantedQoS, session)
+        func consider(_ position: Int) {
+            let entry = entries[position]
+            if isKnownToMatchNothing(entry.filter, session.pointee.tenant) {
+                reportMatches(0, of: entry.filter, entry.grantedQoS, session)
             } else if entries.count == 1 {
-                startReplay(entries[position], holder, session)
+                startReplay(entry, holder, session)
             } else {
-                last[ByteKey(filter)] = position
                 open.append(position)
             }
         }
-        for position in open where last[ByteKey(entries[position].filter)] == position {
+        if isProbed {
+            probe(entries, holder, session).forEach(consider)
+        } else {
+            entries.indices.forEach(consider)
+        }
+        for position in lastOccurrences(open, in: entries) {
             startReplay(entries[position], holder, session)
         }
+    }
+
+    /// If a filter appears twice, the last occurrence wins.
+    func lastOccurrences(_ positions: [Int], in entries: [SubscribeTask.Entry]) -> [Int] {
+        guard positions.count > 1 else { return positions }
+        var last: [ByteKey: Int] = [:]
+        for position in positions { last[ByteKey(entries[position].filter)] = position }
+        return positions.filter { last[ByteKey(entries[$0].filter)] == $0 }
     }
 
     /// Whether a filter names one topic, whose range is on this worker and has no message for it.
     /// Such a filter needs no `ReplayTask`.
     private func isKnownToMatchNothing(_ filter: [UInt8], _ slot: TenantSlot) -> Bool {
-        guard !ReplayTask.hasWildcard(filter), !SharedName.hasPrefix(filter) else { return false }
+        guard ReplayTask.namesOneTopic(filter) else { return false }
         let tenant = services.tenants.name(of: slot)
         let key = RetainKeys.routingKey(tenant: tenant, topic: filter)
         let machine = host.home(of: .retain, at: key)?.machine as? RetainMachine
@@ -61,22 +74,31 @@ extension RetainedReplayer {
         _ entry: SubscribeTask.Entry, _ holder: SubscribeTask, _ session: SessionHandle
     ) {
         guard session.pointee.phase == .live else { return }
-        let task = makeReplay(entry, subscriptionID: holder.subscriptionID, session)
+        requestNextPage(addReplay(entry, holder, since: services.messageTime, session), session)
+    }
+
+    /// Adds a replay to those of the session. `start` is the message time of the SUBACK.
+    func addReplay(
+        _ entry: SubscribeTask.Entry, _ holder: SubscribeTask, since start: WallTime,
+        _ session: SessionHandle
+    ) -> ReplayTask {
+        let task = makeReplay(entry, subscriptionID: holder.subscriptionID, since: start, session)
         if entry.isNew { task.filterTag = SubscriptionStart.tag(of: entry.filter, services.hash) }
         task.holder = holder
         holder.replaying += 1
         services.replays.start(task, session)
-        requestNextPage(task, session)
+        return task
     }
 
-    func makeReplay(_ entry: SubscribeTask.Entry, subscriptionID: UInt32, _ session: SessionHandle)
-        -> ReplayTask
-    {
+    func makeReplay(
+        _ entry: SubscribeTask.Entry, subscriptionID: UInt32, since start: WallTime? = nil,
+        _ session: SessionHandle
+    ) -> ReplayTask {
         let settings = services.tenants[session.pointee.tenant].pointee.settings
         let task = ReplayTask(
             session: session.ref, filter: SharedName(entry.filter)?.filter ?? entry.filter,
             maximumQoS: entry.grantedQoS, subscriptionID: subscriptionID,
-            left: settings.retainedMatchesMax, now: services.messageTime)
+            left: settings.retainedMatchesMax, now: start ?? services.messageTime)
         if !task.isWildcard {
             let key = RetainKeys.routingKey(
                 tenant: services.tenants.name(of: session.pointee.tenant), topic: task.filter)
@@ -88,8 +110,12 @@ extension RetainedReplayer {
 
     /// Cancels the replays for filters that were unsubscribed or subscribed to again.
     func cancelReplays(of filters: Set<[UInt8]>, _ session: SessionHandle) {
+        let unprobed = abandonProbes(session)
         guard let cancelled = services.replays.cancel(filters, session) else { return }
         for task in cancelled { settle(task, session) }
+        for task in unprobed where !task.isCancelled && session.pointee.phase == .live {
+            requestNextPage(task, session)
+        }
         resumeQueuedReplays(session)
     }
 
@@ -444,7 +470,7 @@ extension RetainedReplayer {
         reportMatches(task.sent, of: task.filter, task.maximumQoS, session)
     }
 
-    private func reportMatches(
+    func reportMatches(
         _ count: Int, of filter: [UInt8], _ qos: QoS, _ session: SessionHandle
     ) {
         services.report(.retainMsgMatched, session) {
@@ -482,7 +508,7 @@ extension RetainedReplayer {
     }
 
     /// Schedules a retry after a range failed to respond. The number of attempts is not limited.
-    private func replayFailed(_ task: ReplayTask, _ session: SessionHandle) {
+    func replayFailed(_ task: ReplayTask, _ session: SessionHandle) {
         keepLater(task, session)
         if !isRetried(task) { services.replays.finish(task, session) }
         settle(task, session)

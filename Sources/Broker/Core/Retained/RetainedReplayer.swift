@@ -48,6 +48,7 @@ final class RetainedReplayer {
 
     /// Called when a connection ends.
     func leave(_ session: SessionHandle) {
+        _ = abandonProbes(session)
         suspendReplays(session)
         services.replays.remove(session)
     }
