@@ -49,6 +49,7 @@ final class ClientRoute {
     var heardAt = Instant.zero
     /// Whether the route is in the client's list of routes to flush.
     var isDirty = false
+    var hold = HeldRoutes.Marks()
     /// When the client first learned that the range has been split.
     private(set) var splitSeenAt: Instant?
 
@@ -196,6 +197,7 @@ final class ClientRoute {
         queries = []
         mustResend = false
         retryAt = .distantFuture
+        hold.release()
     }
 
     private func deal(

@@ -53,6 +53,7 @@ package final class RangeClient {
     /// `queriesLeadersForRoutes` is set.
     package var grantors = CacheGrantors()
     private var dirty: [ClientRoute] = []
+    private var held = HeldRoutes()
     /// No route has a deadline before this time. It is recomputed when reached.
     private var wakeAt = Instant.distantFuture
     var queries = QueryTable()
@@ -88,9 +89,10 @@ package final class RangeClient {
     /// Queues a command for the range that holds `key`. Its completion carries `token`.
     ///
     /// `write` must only append. Returns nil if the command was accepted. A caller that sets
-    /// `mayExceedLimits` must bound its commands itself, using `hasRoom`.
+    /// `mayExceedLimits` must bound its commands itself, using `hasRoom`. The command may wait
+    /// until `deadline` for others; see `HeldRoutes`.
     package func propose(
-        _ store: StoreKind, key: RawSpan, token: UInt64, now: Instant,
+        _ store: StoreKind, key: RawSpan, token: UInt64, now: Instant, by deadline: Instant = .zero,
         mayExceedLimits: Bool = false,
         _ write: (inout ByteWriter) -> Void
     ) -> ProposalRefusal? {
@@ -119,8 +121,20 @@ package final class RangeClient {
         batch.lastCommandAt = lengthOffset
         route.waitingCommands += 1
         route.waitingBytes += batch.bytes.count - start
-        markDirty(route)
+        schedule(route, by: deadline, isOnly: route.waitingCommands == 1)
         return nil
+    }
+
+    @inline(__always)
+    private func schedule(_ route: ClientRoute, by deadline: Instant, isOnly: Bool) {
+        if deadline == .zero || !held.hold(route, isOnly: isOnly, until: deadline) {
+            markDirty(route)
+        }
+    }
+
+    /// Has the next `flush` send the commands that wait for others.
+    package func releaseHeldCommands() {
+        while let route = held.takeNext() { markDirty(route) }
     }
 
     /// Lets the caller add to the newest command for the range that holds `key`, if that has not
@@ -129,12 +143,12 @@ package final class RangeClient {
     /// `extend` gets the command's token, the offset of the command, and the bytes that end with
     /// it. It may append at most `RangeLimits.batchBytesMax` bytes, and returns whether it did.
     package func extendLastCommand(
-        _ store: StoreKind, key: RawSpan, now: Instant,
+        _ store: StoreKind, key: RawSpan, now: Instant, by deadline: Instant = .zero,
         _ extend: (_ token: UInt64, _ offset: Int, inout ByteWriter) -> Bool
     ) -> Bool {
-        // Without a command in this turn, the lookup of the route would nearly always be wasted.
-        guard !dirty.isEmpty, !isFenced, let route = route(store, key),
-            let batch = route.waiting.last,
+        // Without a recent command, the lookup of the route would nearly always be wasted.
+        guard !dirty.isEmpty || held.deadline != .distantFuture, !isFenced,
+            let route = route(store, key), let batch = route.waiting.last,
             batch.lastCommandAt > 0, !batch.isFull, now < batch.openUntil,
             route.waitingBytes < RangeLimits.waitingBytesMax, let token = batch.tokens.last
         else { return false }
@@ -143,6 +157,7 @@ package final class RangeClient {
         let size = UInt32(truncatingIfNeeded: batch.bytes.count - start)
         batch.bytes.patch(bigEndian: size, at: batch.lastCommandAt)
         route.waitingBytes += batch.bytes.count - end
+        schedule(route, by: deadline, isOnly: false)
         return true
     }
 
@@ -159,11 +174,13 @@ package final class RangeClient {
     }
 
     package func propose(
-        _ store: StoreKind, key: [UInt8], token: UInt64, now: Instant,
+        _ store: StoreKind, key: [UInt8], token: UInt64, now: Instant, by deadline: Instant = .zero,
         mayExceedLimits: Bool = false, _ write: (inout ByteWriter) -> Void
     ) -> ProposalRefusal? {
         key.withRawSpan {
-            propose(store, key: $0, token: token, now: now, mayExceedLimits: mayExceedLimits, write)
+            propose(
+                store, key: $0, token: token, now: now, by: deadline,
+                mayExceedLimits: mayExceedLimits, write)
         }
     }
 
@@ -311,6 +328,7 @@ package final class RangeClient {
     func markDirty(_ route: ClientRoute) {
         if route.isDirty { return }
         route.isDirty = true
+        route.hold.release()
         dirty.append(route)
     }
 
@@ -332,10 +350,13 @@ package final class RangeClient {
     }
 
     /// When `tick` should next be called. May be too early, but is never too late.
-    package var nextDeadline: Instant { min(min(queries.retryAt, wakeAt), unlogged.nextDeadline) }
+    package var nextDeadline: Instant {
+        min(min(queries.retryAt, wakeAt), min(unlogged.nextDeadline, held.deadline))
+    }
 
     /// Retries requests without a response and fails those that have timed out.
     package func tick(now: Instant, completions: CompletionList) {
+        if held.deadline <= now { releaseHeldCommands() }
         if wakeAt <= now {
             wakeAt = .distantFuture
             for store in routes {
