@@ -43,6 +43,22 @@ struct BroadcastOrderTests {
         #expect(watcher.received.last { $0.topic == "one" }?.payload == panel.payloads.first)
     }
 
+    @Test("a retained will follows an older value of its topic that is still being stored")
+    func retainedWill() {
+        let readers = connectReaders(expiry: 600, to: 0)
+        let device = rig.connect("device") {
+            $0.will = WillMessage(
+                topic: Array("all/a".utf8), payload: Array("gone".utf8), qos: .atLeastOnce,
+                retain: true)
+        }
+        let backend = rig.connect("backend")
+        backend.publish("all/a", "old", qos: .atLeastOnce, retain: true)
+        #expect(rig.settle { readers.contains { !$0.received.isEmpty } })
+        device.cut()
+        #expect(rig.settle(20_000) { readers.allSatisfy { $0.received.count == 2 } })
+        #expect(readers.allSatisfy { $0.payloads == ["old", "gone"] })
+    }
+
     /// Posts the publishes of one HTTP request.
     private func post(_ topics: [String], _ qos: QoS, number: UInt64, _ admin: RigAdminClient) {
         let requests = topics.map { topic -> NodeRequest in
