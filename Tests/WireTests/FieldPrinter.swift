@@ -32,6 +32,8 @@ struct FieldPrinter {
         "SessionSummary.isMoving": "false",
         "AttachCommand.sendWindow": "65535", "LimitsCommand.sendWindow": "0",
         "OutboxDoneCommand.outcome": "nil",
+        "GroupTakeCommand.isTransfer": "false", "GroupTakeCommand.formerTaker": "''",
+        "GroupPushMessage.formerTaker": "nil",
     ]
 
     private(set) var cases: [String: Cases] = [:]

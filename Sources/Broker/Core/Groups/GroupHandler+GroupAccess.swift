@@ -12,7 +12,7 @@ import Policy
 /// | assigned, or directly | does not accept it, and it goes to the group's inbox |
 /// | as a lease | refuses it in a credit message, and is not offered it again |
 /// | from the inbox, unlogged | returns it, or drops it if the inbox knew of its restriction |
-/// | through its own queue (`$oshare`) | returns it to the group's inbox |
+/// | through its own queue | returns it to the group's inbox |
 extension GroupHandler {
     /// The verdict on a message that the member gets from its group.
     @inline(__always)
@@ -76,7 +76,7 @@ extension GroupHandler {
     }
 
     /// Returns an entry of a persistent member's own queue, which the member may not read, to the
-    /// ordered group that it came from. Returns false if it must be dropped instead.
+    /// group that it came from. Returns false if it must be dropped instead.
     func returnDenied(
         _ message: inout Message, _ entry: PushedEntry, to membership: GroupMembership,
         _ session: SessionHandle

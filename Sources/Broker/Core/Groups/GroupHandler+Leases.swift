@@ -17,7 +17,8 @@ import Policy
 /// ```
 /// A message that was published with QoS 2, or with QoS 0 and then stored, is taken first even if
 /// it is sent with QoS 0. Otherwise a new leader would lease it again, and it must never be
-/// delivered twice (MQTT 5.0, 3.8.4).
+/// delivered twice (MQTT 5.0, 3.8.4). A message that a former member has taken is first transferred
+/// to that member; see `InboxMachine+Takes`.
 extension GroupHandler {
     /// Handles messages that a group's inbox has leased to a member on this worker.
     func receiveGroupPush(_ body: RawSpan) {
@@ -46,7 +47,7 @@ extension GroupHandler {
             }
             for entry in push.entries
             where entry.sequence == 0 || push.term ?? .max >= membership.leader.claimedTerm {
-                receiveLease(entry, push.incarnation, membership, share, session)
+                receiveLease(entry, of: push, membership, share, session)
                 guard session.pointee.phase == .live else { return }
             }
         }
@@ -73,7 +74,7 @@ extension GroupHandler {
     }
 
     private func receiveLease(
-        _ entry: PushMessage.Entry, _ incarnation: UInt64, _ membership: GroupMembership,
+        _ entry: PushMessage.Entry, of push: GroupPushMessage, _ membership: GroupMembership,
         _ share: ShareState, _ session: SessionHandle
     ) {
         membership.newestPushed = max(membership.newestPushed, entry.sequence)
@@ -88,7 +89,7 @@ extension GroupHandler {
         let published = entry.flags.level
         let delivery = membership.delivery(published, retain: entry.flags.retain)
         let mayRepeat = published == .atLeastOnce || delivery.qos == .atLeastOnce
-        let mustTake = !mayRepeat && entry.sequence != 0
+        let mustTake = !mayRepeat && entry.sequence != 0 || push.formerTaker != nil
         if delivery.qos == .atMostOnce, !mustTake {
             return deliverUntaken(entry, delivery, membership, session)
         }
@@ -102,7 +103,7 @@ extension GroupHandler {
         membership.leader.recordLease(entry.sequence, isAlone: entry.flags.isRedelivery)
         if entry.flags.isRedelivery, delivery.qos == .atLeastOnce { beginIsolation(share, session) }
         let lease = GroupLease(
-            membership: membership, incarnation: incarnation, sequence: entry.sequence,
+            membership: membership, incarnation: push.incarnation, sequence: entry.sequence,
             qos: delivery.qos, retain: delivery.retain,
             record: entry.record.withUnsafeBytes {
                 self.services.share($0, session.pointee.tenant).block
@@ -110,7 +111,8 @@ extension GroupHandler {
         if mustTake || published == .exactlyOnce { share.orderedLeases.append(lease) }
         if mustTake {
             membership.openTakes += 1
-            take(lease)
+            lease.formerTaker = push.formerTaker
+            lease.formerTaker == nil ? take(lease) : transfer(lease)
         } else if lease.line != nil {
             membership.openTakes += 1
             settle(lease, isGranted: true)
@@ -168,9 +170,11 @@ extension GroupHandler {
 
     func take(_ lease: GroupLease) {
         let membership = lease.membership
-        let command = GroupTakeCommand(
+        var command = GroupTakeCommand(
             group: membership.group, member: membership.name,
             sequences: [lease.sequence])
+        command.isTransfer = lease.isTransfer && sendBuffer.versions.active.settlesTransfers
+        command.formerTaker = lease.formerTaker ?? []
         let isAccepted = services.propose(
             .inbox, membership.routingKey, .groupTake(lease)
         ) { InboxCommand.groupTake(command).encode(into: &$0) }
@@ -200,14 +204,12 @@ extension GroupHandler {
         }
         guard lease.isGranted == true else {
             membership.held.remove(lease.sequence)
-            countIfExpired(lease.record)
+            if lease.formerTaker == nil { countIfExpired(lease.record) }
             return
         }
         // A persistent member gets QoS 2 through its own inbox, whatever the state of the
         // connection.
-        if let incarnation = membership.incarnation, lease.qos == .exactlyOnce {
-            return transfer(lease, incarnation)
-        }
+        if lease.isTransfer { return transfer(lease) }
         guard let session = services.find(membership.session), session.pointee.phase == .live else {
             // Nothing was sent, so the message can go to another member.
             services.groupAcknowledgements.add(membership, lease.sequence, .released)
@@ -257,7 +259,8 @@ extension GroupHandler {
     /// released like any other message. The insert has its own source identity, so a retry is
     /// deduplicated. It never evicts other messages. If the inbox is full, the lease waits and the
     /// group's later messages go to other members.
-    func transfer(_ lease: GroupLease, _ incarnation: UInt64) {
+    func transfer(_ lease: GroupLease) {
+        guard let destination = lease.destination else { return settle(lease, isGranted: false) }
         let membership = lease.membership
         let source = OutboxSource(
             identity: PendingSources.identity(
@@ -269,26 +272,29 @@ extension GroupHandler {
         inserts.begin(
             tenant: membership.group.tenant, source: source,
             expiry: message.remainingSeconds(services.messageTime), terms: router.insertTerms(slot))
-        var identifiers = membership.subscriptionID == 0 ? [] : [membership.subscriptionID]
+        // The options of a former taker's subscription are not known.
+        let isOwn = lease.isGranted == true
+        let retain = isOwn && lease.retain
+        var identifiers = isOwn && membership.subscriptionID != 0 ? [membership.subscriptionID] : []
         // The entry may wait behind the member's own backlog. If the session ends first, the mark
         // takes it back to the group.
-        if InboxKeys.isOrderedGroup(membership.group.clientID) {
+        if sendBuffer.versions.active.settlesTransfers
+            || InboxKeys.isOrderedGroup(membership.group.clientID)
+        {
             identifiers.append(OrderedGroupMark.of(membership.group.clientID))
         }
-        membership.clientID.withUnsafeBytes { clientID in
+        destination.clientID.withUnsafeBytes { clientID in
             let receiver = StoredReceiver(
-                clientID: clientID, incarnation: incarnation, maximumQoS: lease.qos,
-                retainAsPublished: lease.retain, subscriptionIDs: identifiers)
+                clientID: clientID, incarnation: destination.incarnation, maximumQoS: .exactlyOnce,
+                retainAsPublished: retain, subscriptionIDs: identifiers)
             let options = DeliveryOptions(
-                qos: lease.qos.rawValue, retain: lease.retain, sparesOthers: true)
+                qos: QoS.exactlyOnce.rawValue, retain: retain, sparesOthers: true)
             inserts.add(receiver, options, message, by: client)
         }
         inserts.forEach { batch in
             let task = InsertTask(tracker: nil, tenant: slot, receivers: batch.receivers)
             task.lease = lease
-            if !router.propose(batch, task) {
-                services.retryLater { [self] in transfer(lease, incarnation) }
-            }
+            if !router.propose(batch, task) { services.retryLater { [self] in transfer(lease) } }
         }
     }
 
@@ -296,6 +302,9 @@ extension GroupHandler {
     /// acknowledged to the group only after the client has finished as many messages. This keeps a
     /// slow member from draining the group's inbox into its own.
     func transferred(_ lease: GroupLease, _ outcome: InsertOutcome?, _ task: InsertTask) {
+        // The message may already be stored. Retrying is safe, because the inbox deduplicates it.
+        guard let outcome else { return services.retryLater { [self] in transfer(lease) } }
+        guard lease.isGranted == true else { return transferredToFormerTaker(lease, outcome, task) }
         let stored = services.find(lease.membership.session).flatMap { $0.pointee.stored }
         switch outcome {
         case .stored, .storedCongested:
@@ -322,20 +331,37 @@ extension GroupHandler {
             // The client's queue did not grow, so no additional client acknowledgement will release
             // this lease.
             services.groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
+        case .noSession where sendBuffer.versions.active.settlesTransfers:
+            // The member's leave passes the entry on. A late release would undo another's take.
+            lease.membership.held.remove(lease.sequence)
         case .noSession, .denied, .filtered:
             services.groupAcknowledgements.add(lease.membership, lease.sequence, .released)
-        case nil:
-            // The message may already be stored. Retrying is safe, because the inbox deduplicates
-            // it.
-            if let incarnation = lease.membership.incarnation {
-                services.retryLater { [self] in transfer(lease, incarnation) }
-            }
-            return
         }
         guard let stored, stored.refused.first === lease else { return }
         stored.refused.removeFirst()
         stored.refusedPause = 0
         transferRefused(lease.membership.session)
+    }
+
+    private func transferredToFormerTaker(
+        _ lease: GroupLease, _ outcome: InsertOutcome, _ task: InsertTask
+    ) {
+        switch outcome {
+        case .noSession:
+            CoverageMark.takeReplaced.reach()
+            return take(lease)
+        case .droppedFullMessages, .droppedFullBytes, .droppedOverBudget, .droppedAbandoned,
+            .rejected:
+            // The other session may never make room, and this member's later leases are waiting.
+            router.reportOverflow(task, 0, isOldest: false, 1)
+        case .expired: router.countStored(.expired, task, 1)
+        case .duplicate: CoverageMark.transferRepeated.reach()
+        case .stored, .storedCongested, .storedDroppingOldest, .qos0NotQueued, .qos0Offline,
+            .denied, .filtered:
+            break
+        }
+        services.groupAcknowledgements.add(lease.membership, lease.sequence, .acknowledged)
+        settle(lease, isGranted: false)
     }
 
     /// Schedules a retry because the member's own inbox is full. The member keeps the lease, so
@@ -355,7 +381,7 @@ extension GroupHandler {
     func transferRefused(_ member: SessionRef) {
         guard let stored = services.find(member)?.pointee.stored, let lease = stored.refused.first
         else { return }
-        transfer(lease, stored.incarnation)
+        transfer(lease)
     }
 
     // MARK: Acknowledging

@@ -325,6 +325,17 @@ final class GroupLease {
     var line: OrderedLeaseQueue?
     /// Whether the message may be delivered to the member; nil until that is known.
     var isGranted: Bool?
+    /// A member that has taken the message before, and may have it in its queue.
+    var formerTaker: [UInt8]?
+
+    /// Whether the member gets the message through its own queue.
+    var isTransfer: Bool { membership.incarnation != nil && qos == .exactlyOnce }
+
+    /// The session into whose queue the message must be moved now: that of the former taker until
+    /// the lease is granted, and then that of the member.
+    var destination: (clientID: [UInt8], incarnation: UInt64)? {
+        GroupMemberName.session(of: isGranted == nil ? formerTaker ?? [] : membership.name)
+    }
 
     init(
         membership: GroupMembership, incarnation: UInt64, sequence: UInt64, qos: QoS,

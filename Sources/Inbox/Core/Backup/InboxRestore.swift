@@ -28,6 +28,8 @@ package struct InboxRestore {
     private static let formerMembersNode = NodeID(.max)
     /// The position of the record's kind in a meta row.
     private static let kindOffset = 1
+    /// The position of the flags in the row of a taken entry.
+    private static let flagsOffset = 1
 
     /// The first bucket of each new range, ascending.
     private let starts: [UInt16]
@@ -88,7 +90,10 @@ package struct InboxRestore {
             let bucket = max(body.bucket, starts[range(of: record.bucket)])
             value.replaceSubrange(offset..<offset + 2, with: InboxKeys.bucketStart(bucket))
         case .member(let name): key = key.dropLast(name.count) + member(name, of: record.name)
-        case .taken(_, let name): value = value.dropLast(name.count) + member(name, of: record.name)
+        case .taken(_, let name):
+            // A transfer outlasts its member, and needs the name to find that member's queue.
+            guard value[Self.flagsOffset] & GroupRecord.Taken.transferFlag == 0 else { break }
+            value = value.dropLast(name.count) + member(name, of: record.name)
         case .mark(let identity, let origin):
             if groupOrigins.contains(origin), !takenIdentities.contains(identity) { return [] }
         case .meta, .subscription, .message, .body, .intent, .streamMessage, .delayedMessage,

@@ -29,6 +29,13 @@ package enum GroupMemberName {
     }
 
     static func isStored(_ name: [UInt8]) -> Bool { name.first == 1 }
+
+    /// The session of a persistent member; nil for any other name.
+    package static func session(of name: [UInt8]) -> (clientID: [UInt8], incarnation: UInt64)? {
+        let headBytes = 1 + MemoryLayout<UInt64>.size
+        guard isStored(name), name.count >= headBytes else { return nil }
+        return (Array(name[headBytes...]), name[1..<headBytes].reduce(0) { $0 << 8 | UInt64($1) })
+    }
 }
 
 /// Adds a session to a shared group. The first member creates the group's inbox.
@@ -92,11 +99,18 @@ package struct GroupLeaveCommand: Equatable, Sendable, WireRecord {
 }
 
 /// Durably assigns QoS 2 messages to a member before the member sends them. From then on no other
-/// member gets these messages [MQTT-4.8.2-5].
+/// member gets these messages [MQTT-4.8.2-5], unless their transfer fails; see `InboxMachine+Takes`.
 package struct GroupTakeCommand: Equatable, Sendable {
     package var group: SessionName
     package var member: [UInt8]
     package var sequences: [UInt64]
+    /// The member gets the messages only through its own queue. This and the next field exist from
+    /// `ClusterVersion.settlesTransfers` on.
+    package var isTransfer = false
+    /// A member whose session has ended before the messages reached its queue. Its take is replaced.
+    package var formerTaker: [UInt8] = []
+
+    var concernsTransfer: Bool { isTransfer || !formerTaker.isEmpty }
 
     package init(group: SessionName, member: [UInt8], sequences: [UInt64]) {
         self.group = group
@@ -108,12 +122,20 @@ package struct GroupTakeCommand: Equatable, Sendable {
         group.encode(into: &writer)
         writer.append(lengthPrefixed16: member)
         writer.append(list16: sequences) { $0.append(bigEndian: $1) }
+        guard concernsTransfer else { return }
+        writer.append(UInt8(isTransfer ? 1 : 0))
+        writer.append(lengthPrefixed16: formerTaker)
     }
 
     init(_ fields: inout FieldReader) {
         group = SessionName(&fields)
         member = fields.bytes16()
         sequences = fields.list16(countMax: InboxLimits.itemsPerCommandMax) { $0.u64() }
+        guard fields.remaining > 0 else { return }
+        let flags = fields.u8()
+        isTransfer = flags == 1
+        formerTaker = fields.bytes16()
+        if flags > 1 || !concernsTransfer { fields.fail() }
     }
 }
 

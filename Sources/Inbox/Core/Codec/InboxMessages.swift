@@ -467,13 +467,16 @@ package struct GroupPushMessage: Equatable, Sendable {
     package var entries: [PushMessage.Entry]
     /// The term of the leader.
     package var term: UInt64?
+    /// Another member has taken the entries, and may have them in its queue; see
+    /// `InboxMachine+Takes`. From `ClusterVersion.settlesTransfers` on.
+    package var formerTaker: [UInt8]?
 
     /// Sends a push. `writeEntries` appends the number of entries, and the entries.
     @inline(__always)
     static func send(
         tenant: [UInt8], groupID: UnsafeRawBufferPointer, incarnation: UInt64,
-        to address: WorkerAddress, token: UInt64, term: UInt64?, _ sendBuffer: SendBuffer,
-        _ writeEntries: (inout ByteWriter) -> Void
+        to address: WorkerAddress, token: UInt64, term: UInt64?, formerTaker: [UInt8]?,
+        _ sendBuffer: SendBuffer, _ writeEntries: (inout ByteWriter) -> Void
     ) {
         sendBuffer.send(.groupPush, to: address) { writer in
             writer.append(InboxLimits.formatVersion)
@@ -482,7 +485,9 @@ package struct GroupPushMessage: Equatable, Sendable {
             writer.append(bigEndian: incarnation)
             writer.append(bigEndian: token)
             writeEntries(&writer)
-            if let term { writer.append(bigEndian: term) }
+            guard let term else { return }
+            writer.append(bigEndian: term)
+            if let formerTaker { writer.append(lengthPrefixed16: formerTaker) }
         }
     }
 
@@ -492,7 +497,8 @@ package struct GroupPushMessage: Equatable, Sendable {
         let message = GroupPushMessage(
             group: SessionName(&fields), incarnation: fields.u64(),
             connectionToken: fields.u64(), entries: fields.list16 { PushMessage.Entry(&$0) },
-            term: fields.remaining > 0 ? fields.u64() : nil)
+            term: fields.remaining > 0 ? fields.u64() : nil,
+            formerTaker: fields.remaining > 0 ? fields.bytes16() : nil)
         return fields.isComplete ? message : nil
     }
 }

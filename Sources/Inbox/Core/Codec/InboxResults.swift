@@ -330,7 +330,7 @@ package struct OutboxPutResult: Equatable, Sendable {
 }
 
 /// A result that is a single number: the incarnation of a joined group, or the members that remain
-/// after `groupLeave`.
+/// after `groupLeave`. A group that collects messages without members reports at least 1.
 package struct NumberResult: Equatable, Sendable {
     package var number: UInt64
 

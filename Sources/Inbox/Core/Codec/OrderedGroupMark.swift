@@ -2,6 +2,7 @@ import Base
 
 /// Identifies the ordered group through which a message has entered a persistent member's own
 /// queue, so that it can be returned if the member may not read it, or if its session ends.
+/// From `ClusterVersion.settlesTransfers` on, the QoS 2 messages of a `$share` group have it too.
 ///
 /// From `ClusterVersion.isolation` on, the mark is the last of the entry's subscription
 /// identifiers. Its highest bit is set, which no identifier of a client has.

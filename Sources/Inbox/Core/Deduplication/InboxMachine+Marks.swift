@@ -78,7 +78,9 @@ extension InboxMachine {
                 TopicPrefix(of: $0.filter)?.isShared == true
             })
         else { return }
-        for mark in marks.all where mark.entries.highest == 1 { remove(mark, of: index, output) }
+        for mark in marks.all where mark.entries.highest == 1 && !mark.isTimestamp {
+            remove(mark, of: index, output)
+        }
     }
 
     private func remove(_ mark: SourceMark, of index: Int32, _ output: MachineOutput) {
@@ -148,9 +150,44 @@ extension InboxMachine {
         if extras.sources.count > options.marksKept { requestSweep(index, output) }
     }
 
-    // MARK: Ended groups
+    // MARK: Transfers
 
-    /// Keeps the marks of an ended group for `endedGroupMilliseconds` from now.
+    /// Whether a group has moved a message into the queue of this client; see `InboxMachine+Takes`.
+    func hasHadTransfers(_ index: Int32) -> Bool {
+        version.settlesTransfers
+            && sessions[index].pointee.extras?.sources.first?.isTimestamp == true
+    }
+
+    /// Call it after the transfer's own mark is stored.
+    func recordTransfer(to index: Int32, _ output: MachineOutput) {
+        if version.settlesTransfers, !hasHadTransfers(index) { renewSources(index, output) }
+    }
+
+    /// Removes the marks of a session that ends, except those that may be of transfers. These
+    /// last for as long as a group has their entries, even if the client starts a new session.
+    func endSources(_ index: Int32, _ output: MachineOutput) {
+        guard hasHadTransfers(index) else { return removeSources(index, output) }
+        for mark in extras(index).sources.all where mark.entries.highest != 1 && !mark.isTimestamp {
+            remove(mark, of: index, output)
+        }
+        renewSources(index, output)
+    }
+
+    /// The outcome of an insert for a session that does not exist.
+    @inline(never)
+    func outcomeWithoutSession(
+        _ receiver: InsertReceiver, in tenant: UInt32?, _ source: OutboxSource?
+    ) -> InsertOutcome {
+        guard version.settlesTransfers, receiver.options.sparesOthers, let tenant, let source else {
+            return .noSession
+        }
+        let index = sessions.find(tenant, receiver.clientID)
+        return index >= 0 && earlierOutcome(index, source) == .duplicate ? .duplicate : .noSession
+    }
+
+    // MARK: Ended groups and members
+
+    /// Keeps the marks of a residue for `endedGroupMilliseconds` from now.
     func renewSources(_ index: Int32, _ output: MachineOutput) {
         guard let first = extras(index).sources.first else { return }
         let (identity, origin) = version.keepsMarksUntilDone ? (0, 0) : first.key

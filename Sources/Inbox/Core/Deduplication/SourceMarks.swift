@@ -12,7 +12,8 @@ struct SourceMark: Equatable {
     var usedAt: UInt64
 
     var key: Key { (identity, origin) }
-    /// The mark of no publisher. Its `usedAt` tells when an ended group was last reviewed.
+    /// The mark of no publisher. Its `usedAt` tells when a residue was last reviewed. In a session,
+    /// it shows that other marks may be those of transfers.
     var isTimestamp: Bool { key == (0, 0) }
 }
 

@@ -9,6 +9,11 @@ struct GroupRecord {
     struct Taken: Equatable {
         var sequence: UInt64
         var member: [UInt8]
+        /// The member can have got the message only through its own queue.
+        var isTransfer: Bool
+
+        /// Stands for `isTransfer` among the entry's flags in the row. No group's entry has it.
+        static var transferFlag: UInt8 { SessionQueue.Entry.fed }
     }
 
     /// The names of the members, sorted.
@@ -44,13 +49,21 @@ struct GroupRecord {
 
     // MARK: Taken entries
 
-    /// The member that has taken an entry.
-    func taker(of sequence: UInt64) -> [UInt8]? {
+    func take(of sequence: UInt64) -> Taken? {
         let at = takenIndex(sequence)
-        return at < taken.count && taken[at].sequence == sequence ? taken[at].member : nil
+        return at < taken.count && taken[at].sequence == sequence ? taken[at] : nil
     }
 
-    mutating func addTaken(_ one: Taken) { taken.insert(one, at: takenIndex(one.sequence)) }
+    /// The member that has taken an entry, unless it has left the group during a transfer.
+    func taker(of sequence: UInt64) -> [UInt8]? {
+        take(of: sequence).flatMap { !$0.isTransfer || hasMember($0.member) ? $0.member : nil }
+    }
+
+    /// Replaces an earlier take of the same entry.
+    mutating func addTaken(_ one: Taken) {
+        removeTaken(one.sequence)
+        taken.insert(one, at: takenIndex(one.sequence))
+    }
 
     mutating func removeTaken(_ sequence: UInt64) {
         let at = takenIndex(sequence)

@@ -2,7 +2,8 @@ import Base
 import MQTT
 import RangeAPI
 
-/// Returns the messages of an ended session to its ordered groups; see `HandOver`.
+/// Returns the messages of an ended session to its groups; see `HandOver`. Of a `$share` group, its
+/// queue has only transferred messages, which have QoS 2.
 ///
 /// Each persistent member has its own queue, so that a slow one holds up no other member.
 /// ```
@@ -36,18 +37,23 @@ extension InboxMachine {
         let session = sessions[index]
         let remembered = session.pointee.extras?.formerGroups ?? []
         if !remembered.isEmpty { setFormerGroups([], of: index, output) }
-        let former = remembered.filter { InboxKeys.isOrderedGroup($0) }
+        let hasTransfers = hasHadTransfers(index)
+        let former = remembered.filter { hasTransfers || InboxKeys.isOrderedGroup($0) }
         guard version.handsOverToGroups, backlog(index).messages > 0 else { return false }
         let earlier = session.pointee.extras?.handOver
         let known = former + (earlier?.groups ?? []).filter { !former.contains($0) }
         var groups = Array(known.prefix(InboxLimits.itemsPerCommandMax))
         var subscribed: [[UInt8]] = []
         session.pointee.bytes.forEachSubscription {
-            guard let id = InboxKeys.orderedGroupID(of: $0.filter) else { return true }
+            let isOrdered = InboxKeys.orderedGroupID(of: $0.filter) != nil
+            guard isOrdered || hasTransfers && $0.filter.starts(with: "$share/".utf8) else {
+                return true
+            }
+            let id = QueueRole.group.clientID($0.filter)
             if !groups.contains(id), groups.count < InboxLimits.itemsPerCommandMax {
                 groups.append(id)
             }
-            if groups.contains(id) { subscribed.append(id) }
+            if isOrdered, groups.contains(id) { subscribed.append(id) }
             return true
         }
         guard !groups.isEmpty else { return false }

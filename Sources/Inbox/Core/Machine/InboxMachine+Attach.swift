@@ -80,6 +80,7 @@ extension InboxMachine {
         setKind(index, .residue)
         setAttached(index, nil)
         sessions[index].pointee.ownerEpoch = command.ownerEpoch.rawValue
+        if hasHadTransfers(index) { schedule(index) }
         putMetaOrRemove(index, output)
     }
 
@@ -266,6 +267,7 @@ extension InboxMachine {
         setKind(index, .residue)
         setAttached(index, nil)
         sessions[index].pointee.expiresAt = 0
+        if hasHadTransfers(index) { schedule(index) }
         if handsOver { continueHandOver(index, output) }
     }
 
@@ -277,7 +279,7 @@ extension InboxMachine {
             delete(output)
         }
         extras.inbound = []
-        removeSources(index, output)
+        endSources(index, output)
     }
 
     func terminate(
@@ -315,6 +317,7 @@ extension InboxMachine {
         if sessions[index].pointee.kind == .stored { endSession(index, position, output) }
         setKind(index, .residue)
         setAttached(index, nil)
+        if hasHadTransfers(index) { schedule(index) }
         putMetaOrRemove(index, output)
     }
 }

@@ -13,15 +13,16 @@ import MQTT
 /// | 0 | sent round-robin to an online member, unlogged | | |
 /// | 0, stored | taken, durably | stays with the member | |
 ///
-/// A message that a member may not read goes to another member; see `GroupLeases`.
+/// A message that a member may not read goes to another member; see `GroupLeases`. So does a taken
+/// one that a persistent member has never got; see `InboxMachine+Takes`.
 ///
 /// A member's name is opaque here. It identifies one incarnation of a session, so the leave of an
 /// earlier incarnation does not affect a later one.
 ///
 /// Leases exist only on the leader. The members tell a new leader which messages they hold. If that
-/// takes long, a QoS 1 message may go to a second member, but a taken QoS 2 message never does.
+/// takes long, a QoS 1 message may go to a second member, but a taken QoS 2 message does not.
 extension InboxMachine {
-    private func group(_ name: SessionName, _ output: MachineOutput) -> Int32? {
+    func group(_ name: SessionName, _ output: MachineOutput) -> Int32? {
         let index = find(name)
         guard index >= 0, sessions[index].pointee.kind == .group else {
             output.result.append(status: .noSession)
@@ -84,10 +85,13 @@ extension InboxMachine {
         if command.isConnected {
             sessions[index].pointee.leases?.remove(command.member, isBlameless: true)
         }
+        let isDeclared = sessions[index].pointee.declaration != nil
         let left = removeMember(index, command.member, position, output)
         if left > 0 { dispatchGroup(index, output) }
+        // A hand-over drops its messages for a group that reports no member.
+        let isKept = version.settlesTransfers && isDeclared && collectsMessages(index)
         output.result.append(status: .ok)
-        output.result.append(bigEndian: UInt64(left))
+        output.result.append(bigEndian: UInt64(max(left, isKept ? 1 : 0)))
     }
 
     /// Removes a member and returns the number of remaining members. If any remain, the caller must
@@ -101,7 +105,7 @@ extension InboxMachine {
             beginKey(index, .member, member)
             delete(output)
         }
-        removeTaken(index, by: member, output)
+        endTakes(index, of: member, output)
         let left = extras.group.members.count
         sessions[index].pointee.leases?.remove(member)
         if left == 0 { lastMemberLeft(index, position, output) }
@@ -141,62 +145,6 @@ extension InboxMachine {
         putCounters(index, output)
         schedule(index)
         putMetaOrRemove(index, output)
-    }
-
-    /// Drops the entries taken by a member whose session has ended. The member may have sent them,
-    /// so no other member may get them [MQTT-4.8.2-5].
-    private func removeTaken(_ index: Int32, by member: [UInt8], _ output: MachineOutput) {
-        let taken = extras(index).group.taken.filter { $0.member == member }
-        for one in taken {
-            if let at = sessions[index].pointee.queue?.index(of: one.sequence) {
-                removeEntry(index, at, output)
-            }
-        }
-        reportDropped(index, .groupEnded, taken.count, output)
-    }
-
-    /// Removes the record of which member has taken an entry.
-    func clearTaker(_ index: Int32, _ sequence: UInt64, _ output: MachineOutput) {
-        extras(index).group.removeTaken(sequence)
-        beginKey(index, .inFlight, sequence)
-        delete(output)
-    }
-
-    func groupTake(_ command: GroupTakeCommand, _ output: MachineOutput) {
-        guard let index = group(command.group, output) else { return }
-        let extras = extras(index)
-        guard extras.group.hasMember(command.member) else {
-            return output.result.append(status: .notAuthorised)
-        }
-        var result = BatchResult(statuses: [])
-        for sequence in command.sequences {
-            result.statuses.append(take(index, sequence, command.member, output))
-        }
-        // Members that held entries which no longer exist have free credit again.
-        if result.statuses.contains(.noSession) { dispatchGroup(index, output) }
-        output.result.append(status: .ok)
-        result.encode(into: &output.result)
-    }
-
-    private func take(
-        _ index: Int32, _ sequence: UInt64, _ member: [UInt8], _ output: MachineOutput
-    ) -> InboxStatus {
-        let extras = extras(index)
-        guard let queue = sessions[index].pointee.queue, let at = queue.index(of: sequence) else {
-            endLease(index, sequence)
-            return .noSession
-        }
-        if let taker = extras.group.taker(of: sequence) {
-            return taker == member ? .ok : .duplicate
-        }
-        queue.take(at: at)
-        extras.group.addTaken(.init(sequence: sequence, member: member))
-        beginKey(index, .inFlight, sequence)
-        beginValue()
-        value.append(queue.entries[at].flags)
-        value.append(member)
-        put(output)
-        return .ok
     }
 
     /// Makes an entry available again after a member has returned it unsent.
@@ -252,14 +200,14 @@ extension InboxMachine {
 
     @inline(__always)
     private func sendGroupPush(
-        _ index: Int32, to address: WorkerAddress, token: UInt64, _ output: MachineOutput,
-        _ writeEntries: (inout ByteWriter) -> Void
+        _ index: Int32, to address: WorkerAddress, token: UInt64, formerTaker: [UInt8]? = nil,
+        _ output: MachineOutput, _ writeEntries: (inout ByteWriter) -> Void
     ) {
         let group = sessions[index]
         GroupPushMessage.send(
             tenant: tenants.name(group.pointee.tenant), groupID: group.pointee.bytes.clientID,
             incarnation: group.pointee.incarnation, to: address, token: token, term: leaderTerm,
-            output.sendBuffer, writeEntries)
+            formerTaker: formerTaker, output.sendBuffer, writeEntries)
     }
 
     /// Pushes a QoS 0 message that is not stored to one online member.
@@ -375,9 +323,10 @@ extension InboxMachine {
         // An abandoned member must not fill the queue that the others need.
         let awaitsAbsent = !queue.wasNearlyFull && queue.isBelowHalf(sessions[index].pointee.limits)
         if !awaitsAbsent { leases.reviewAbsent() }
-        leases.catchUp(in: queue) { entry, member in
+        func taker(_ sequence: UInt64) -> [UInt8]? { extras(index).group.taker(of: sequence) }
+        leases.catchUp(in: queue, hasTaker: { taker($0) != nil }) { entry, member in
             guard page.hasRoom else { return false }
-            if isExpired(entry) { return true }
+            if isExpired(entry), !entry.isReleased { return true }
             leases.lease(entry, to: member)
             add(entry, of: index, to: &page)
             return true
@@ -391,8 +340,8 @@ extension InboxMachine {
                 // A taken entry goes only to the member that took it. That member may not have the
                 // message yet.
                 var member: Int?
-                if entry.isReleased {
-                    member = extras(index).group.taker(of: entry.sequence).flatMap(leases.position)
+                if entry.isReleased, let taker = taker(entry.sequence) {
+                    member = leases.position(of: taker)
                 } else {
                     switch leases.candidate(
                         for: entry, awaited: awaitsAbsent ? extras(index).group.members : nil)
@@ -436,7 +385,10 @@ extension InboxMachine {
                 leases.cancelLease(one.sequence)
                 continue
             }
-            sendGroupPush(index, to: member.address, token: member.token, output) { writer in
+            let former = formerTaker(of: entry, for: member.name, in: index)
+            sendGroupPush(
+                index, to: member.address, token: member.token, formerTaker: former, output
+            ) { writer in
                 let countAt = writer.count
                 writer.append(bigEndian: UInt16(1))
                 let bytes = writer.append(

@@ -114,6 +114,7 @@ extension InboxMachine {
         found.sessions.removeAll(keepingCapacity: true)
         found.messages.removeAll(keepingCapacity: true)
         let tenant = tenants.find(fields.slice16())
+        found.tenant = tenant
         var messages = fields.u16()
         while fields.isValid, messages > 0 {
             let start = fields.offset
@@ -169,7 +170,10 @@ extension InboxMachine {
         _ index: Int32, _ receiver: InsertReceiver, _ insertion: inout Insertion,
         droppedOldest: inout Int, _ position: ApplyPosition, _ output: MachineOutput
     ) -> InsertOutcome {
-        guard index >= 0, sessions[index].pointee.wants(insertion.head) else { return .noSession }
+        guard index >= 0 else {
+            return outcomeWithoutSession(receiver, in: found.tenant, insertion.head.source)
+        }
+        guard sessions[index].pointee.wants(insertion.head) else { return .noSession }
         if let source = insertion.head.source, let known = earlierOutcome(index, source) {
             return known
         }
@@ -204,7 +208,10 @@ extension InboxMachine {
             disconnectAfterRefusal(index, refusal, receiver.options, terms, output)
             return isAbandoned(index) ? .droppedAbandoned : refusal
         }
-        if let source = insertion.head.source { mark(index, source, output) }
+        if let source = insertion.head.source {
+            mark(index, source, output)
+            if receiver.options.sparesOthers { recordTransfer(to: index, output) }
+        }
         let queue = queue(index)
         if sessions[index].pointee.kind == .group,
             let declaration = sessions[index].pointee.declaration
@@ -413,6 +420,7 @@ extension InboxMachine {
 
 /// What the first pass over an insert command has found.
 struct FoundReceivers {
+    fileprivate var tenant: UInt32?
     /// The record of each receiver, or -1.
     fileprivate(set) var sessions: [Int32] = []
     /// For each message, the lowest bucket of its receivers, and the number of messages after it

@@ -242,7 +242,9 @@ extension InboxMachine {
         if let at = queue.index(of: sequence) {
             queue.take(at: at)
             extras(index).group.addTaken(
-                .init(sequence: sequence, member: [UInt8](row.slice(row.remaining))))
+                .init(
+                    sequence: sequence, member: [UInt8](row.slice(row.remaining)),
+                    isTransfer: flags & GroupRecord.Taken.transferFlag != 0))
         } else {
             queue.insertSorted(
                 .init(sequence: sequence, expiresAt: 0, body: -1, byteCount: 0, flags: flags))

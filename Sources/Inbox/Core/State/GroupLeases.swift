@@ -446,14 +446,18 @@ final class GroupLeases {
 
     /// Offers the members that have room again the entries that were passed over, in order.
     /// `offer` returns false if it can take no more.
-    func catchUp(in queue: SessionQueue, offer: (SessionQueue.Entry, _ member: Int) -> Bool) {
+    func catchUp(
+        in queue: SessionQueue, hasTaker: (UInt64) -> Bool,
+        offer: (SessionQueue.Entry, _ member: Int) -> Bool
+    ) {
         guard isOrdered || keys.isInUse else { return }
         for at in members.indices where members[at].firstPassed != .max && members[at].room > 0 {
             let rest = queue.entries[queue.firstIndex(atOrAfter: members[at].firstPassed)...]
             members[at].firstPassed = .max
             for entry in rest {
                 guard entry.sequence < nextUnleased else { break }
-                guard !entry.isRemoved, !entry.isReleased, entry.member != .none,
+                guard !entry.isRemoved, !entry.isReleased || !hasTaker(entry.sequence),
+                    entry.member != .none,
                     entry.member.isKey
                         ? member(forKeyOf: entry) == at
                         : entry.member == members[at].tag && mayRead(entry, at),

@@ -3,11 +3,7 @@
 /// Each has a scenario of its name in `Tests/Simulation/Scenarios`, which must fail. The draw
 /// avoids only the combination that causes it.
 package struct KnownIssue: Sendable {
-    package static let all: [KnownIssue] = [
-        // A group drops the QoS 2 messages that an ended member has taken, even those that were
-        // still on their way to its queue.
-        KnownIssue(name: "takenMessageEndsWithMember") { $0[.busyMember] = 0 }
-    ]
+    package static let all: [KnownIssue] = []
 
     package let name: String
     let avoid: @Sendable (inout SimulatedScenario) -> Void

@@ -5,12 +5,11 @@ import Policy
 
 private let tenant = WorkloadKind.backlogs.tenant
 
-/// A persistent member of an `$oshare` group is far behind with QoS 1 and 2 messages. Its session
+/// A persistent member of a shared group is far behind with QoS 1 and 2 messages. Its session
 /// ends without a detach: while it is connected, or after its node has died. Checks that:
 /// - The other member gets the whole backlog, except for one window of QoS 2 messages.
 /// - No QoS 2 message reaches both.
 final class SlowMemberWorkload: Workload {
-    private static let filter = "$oshare/billing/orders/#"
     private static let orderCount = 120
     /// How often the slow member acknowledges a message, for each time that the workload acts.
     private static let acknowledgePercent = 8
@@ -18,6 +17,7 @@ final class SlowMemberWorkload: Workload {
     private static let earlyMilliseconds = 1_000
 
     private let world: World
+    private let filter: String
     private let shop: SteadyClient
     private let slow: SteadyClient
     private var other: SteadyClient?
@@ -35,8 +35,9 @@ final class SlowMemberWorkload: Workload {
 
     init(_ world: World) {
         self.world = world
+        filter = (world.scenario.has(.unorderedGroup) ? "$share" : "$oshare") + "/billing/orders/#"
         shop = SteadyClient(world.rig, in: tenant, "shop", .publisher, isStored: true)
-        slow = SteadyClient(world.rig, in: tenant, "slow", .subscriber(Self.filter), isStored: true)
+        slow = SteadyClient(world.rig, in: tenant, "slow", .subscriber(filter), isStored: true)
         successor = RigClient(world.rig, in: tenant, "slow")
         if world.scenario.has(.memberWindow) {
             slow.actor.receiveMaximum = UInt16(world.scenario[.memberWindow])
@@ -54,7 +55,7 @@ final class SlowMemberWorkload: Workload {
         ordersLeft = Self.orderCount
         world.require("the backlog") { ordersLeft == 0 && shop.actor.isSettled }
         let member = SteadyClient(
-            world.rig, in: tenant, "other", .subscriber(Self.filter), isStored: true)
+            world.rig, in: tenant, "other", .subscriber(filter), isStored: true)
         other = member
         world.require("the other member") { member.actor.isSettled }
         if !world.scenario.has(.busyMember) {
@@ -143,9 +144,12 @@ final class SlowMemberWorkload: Workload {
         journal.recordAcknowledged(shop.actor)
         let (confirmed, handedOver) = (slow.client.confirmed, other?.client.received ?? [])
         let window = min(Int(slow.actor.receiveMaximum), sendWindowMax)
-        // MQTT forbids giving these to another member [MQTT-4.8.2-5].
-        let inWindow = Set(exactOrders.filter { !confirmed.contains($0) }.prefix(window))
         let counts = Dictionary(handedOver.map { ($0.payload, 1) }, uniquingKeysWith: +)
+        var open = exactOrders.filter { !confirmed.contains($0) }
+        // The members of an unordered group share the backlog from the start.
+        if world.scenario.has(.unorderedGroup) { open.removeAll { counts[$0] != nil } }
+        // MQTT forbids giving these to another member [MQTT-4.8.2-5].
+        let inWindow = Set(open.prefix(window))
         for message in journal.acknowledged("orders/#") {
             journal.expectDelivery(
                 confirmed.contains(message.payload) || counts[message.payload] != nil,
