@@ -135,6 +135,18 @@ struct StoredAccessTests {
         #expect(access.restrictedNames(since: access.epoch - 1) == [RestrictedName("c69")])
     }
 
+    @Test("the ban of one address concerns only that address, and the ban of a network all")
+    func restrictedAddresses() throws {
+        let stage = try Stage()
+        let name = RestrictedName(address: IPAddress(v4: 0x0A00_0001))
+        for (text, names) in [("10.0.0.1", [name]), ("10.0.0.0/31", nil)] {
+            let before = stage.access.epoch
+            let network = try #require(IPNetwork(text))
+            stage.apply(try .put(StoredBan(tenant: nil, target: .network(network))))
+            #expect(stage.access.restrictedNames(since: before) == names)
+        }
+    }
+
     @Test("a change of more tenants than are remembered concerns all")
     func manyRestrictedTenants() throws {
         let stage = try Stage()

@@ -13,6 +13,8 @@ final class SocketlessPort: WorkerPort {
     private(set) var permissionCount = 0
     private(set) var adminResponseCount = 0
     var authoriserEpoch: UInt64 = 0
+    /// The names that each new `authoriserEpoch` concerns; nil for all.
+    var changedNames: [RestrictedName]?
     /// The connections that the worker has closed, and whose end it has not been told yet.
     var closing: [ConnectionKey] = []
     private let scratch = UnsafeMutableRawBufferPointer.allocate(byteCount: 1 << 16, alignment: 16)
@@ -28,6 +30,7 @@ final class SocketlessPort: WorkerPort {
     }
 
     func close(_ connection: ConnectionKey, afterFlush: Bool) { closing.append(connection) }
+    func restrictedNames(since _: UInt64) -> [RestrictedName]? { changedNames }
     func sendAdminResponse(_: UInt64, _: [UInt8]) { adminResponseCount += 1 }
 
     func permissions(for _: ClientIdentity) -> Permissions {
@@ -67,7 +70,6 @@ final class SocketlessPort: WorkerPort {
     func nodeMoved(_: MovedNode) {}
     func ticketSecretsReceived(_: RawSpan) {}
     func restrictedTenants(since _: UInt64) -> [TenantName]? { nil }
-    func restrictedNames(since _: UInt64) -> [RestrictedName]? { nil }
     func certificate(of _: ConnectionKey) -> CertificateSummary? { nil }
     func encodedCertificate(of _: ConnectionKey) -> [UInt8]? { nil }
     func listenerName(_: UInt16) -> String { "" }

@@ -80,6 +80,75 @@ struct RuleChangeTests {
         #expect(clients.count(where: \.isConnected) == clients.count - 2)
     }
 
+    /// Bans names in all tenants, and counts how often permissions are loaded.
+    private final class Banning: TenantScopedAuthoriser {
+        let loadCount = Guarded(0)
+        let bans = Guarded<[RestrictedName]>([])
+        private let refusing: FileAuthoriser
+
+        init() throws { refusing = FileAuthoriser(try RigStage.table("deny connect\n" + open)) }
+
+        var epoch: UInt64 { UInt64(bans.withLock { $0.count }) }
+
+        func restrictedTenants(since epoch: UInt64) -> [TenantName]? { nil }
+
+        func restrictedNames(since epoch: UInt64) -> [RestrictedName]? {
+            bans.withLock { Array($0.dropFirst(Int(epoch))) }
+        }
+
+        func permissions(for client: ClientIdentity) -> Permissions {
+            loadCount.withLock { $0 += 1 }
+            let names =
+                [client.clientID, client.user, client.loginName].map { RestrictedName($0) }
+                + [client.address].compactMap { $0.map(RestrictedName.init(address:)) }
+            return bans.withLock { $0.contains(where: names.contains) }
+                ? refusing.permissions(for: client) : .everything
+        }
+
+        func judge(
+            _ action: AccessAction, of client: ClientIdentity,
+            _ completion: @escaping AccessCompletion
+        ) -> AccessVerdict? { .allowed(needsDeliveryCheck: false) }
+    }
+
+    /// Gives each client a user that differs from the name with which it logs in.
+    private struct Renaming: Authenticator {
+        func authenticate(
+            _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
+        ) -> AuthenticationResult? {
+            var principal = TenantRule().principal(request.username ?? "", request)
+            principal.user = "user-of-" + principal.user
+            return .accepted(principal)
+        }
+    }
+
+    @Test("bans find their connections by each kind of name, in every cell, and check no others")
+    func namesOfChange() throws {
+        let authoriser = try Banning()
+        let access = try RigStage(authoriser, workers: 1) { $0.authenticator = Renaming() }
+        let clients = (0..<600).map { number in
+            let client = RigClient(access.rig, "client-\(number)")
+            access.connect(client, user: "login-\(number)")
+            return client
+        }
+        access.settle(clients) { clients.allSatisfy(\.isConnected) }
+        var banned: [Int] = []
+        // Single cells around the end of a step of the search, a few names, and too many names.
+        for numbers in [[0], [510], [511], [512], [599], [300, 7, 8, 598], Array(20..<220)] {
+            let names = numbers.map {
+                RestrictedName(["client-", "login-", "user-of-login-"][$0 % 3] + "\($0)")
+            }
+            authoriser.loadCount.withLock { $0 = 0 }
+            authoriser.bans.withLock { $0 += names }
+            access.settle(clients) { numbers.allSatisfy { clients[$0].link == nil } }
+            banned += numbers
+            #expect(clients.indices.filter { !clients[$0].isConnected } == banned.sorted())
+            #expect(authoriser.loadCount.withLock { $0 } <= 2 * numbers.count)
+        }
+        authoriser.bans.withLock { $0.append(RestrictedName(address: .v4Loopback)) }
+        access.settle(clients) { clients.allSatisfy { $0.link == nil } }
+    }
+
     /// Names the tenants of each change, and records whose permissions are loaded.
     private final class Scoped: TenantScopedAuthoriser {
         let rules = FileAuthoriser(AccessTable([], isDefaultAllow: true))

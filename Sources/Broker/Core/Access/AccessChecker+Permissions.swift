@@ -17,6 +17,7 @@ extension AccessChecker {
     /// the authorizer is queried for each action.
     func loadPermissions(_ identity: ClientIdentity, _ session: SessionHandle) -> Bool {
         let tenant = services.tenants.nameBytes(of: session.pointee.tenant)
+        defer { services.sessions.nameTags.update(session) }
         func state(_ permissions: CompiledPermissions?, isAsked: Bool) -> AccessState {
             let state = AccessState(
                 permissions, isAsked: isAsked, identity, session, tenant: tenant)
@@ -206,7 +207,8 @@ extension AccessChecker {
     private func reauthorizeSome() -> Bool {
         var (budget, skipped) = (WorkerLimits.reauthorizedPerTurn, 0)
         while budget > 0, skipped < WorkerLimits.skippedPerTurn,
-            let cell = authorizations.takeCell(cellCount: services.sessions.cellCount)
+            let cell = authorizations.takeCell(
+                cellCount: services.sessions.cellCount, services.sessions.nameTags)
         {
             guard let session = services.sessions.session(at: cell),
                 authorizations.concerns(session)

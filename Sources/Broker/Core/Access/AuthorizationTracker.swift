@@ -9,6 +9,12 @@ import Policy
 /// Owned by one worker. Numbers begin at 1, so a result for token 0 is always ignored. Bounded by
 /// `WorkerLimits.pendingAuthorizationsMax`.
 struct AuthorizationTracker {
+    /// How many cells, times names, the search of `NameTags` covers in the time that it takes to
+    /// read one session.
+    private static let searchStep = 512
+    /// With more names, reading each session is cheaper than that search.
+    private static let searchedNamesMax = 128
+
     private var pending: [UInt64: PendingAuthorization] = [:]
     private var lastNumber: UInt64 = 0
     /// The version of the rules that the scan applies, or has applied.
@@ -21,7 +27,11 @@ struct AuthorizationTracker {
     /// The sessions that have loaded the current rules ahead of the scan. At most one per cell.
     private var refreshed = CellSet()
     private var tenants = RestrictedSet<TenantSlot>()
-    private var names = RestrictedSet<RestrictedName>()
+    private var names = RestrictedSet<RestrictedName>() {
+        didSet { searchedNames = names.members(atMost: Self.searchedNamesMax) }
+    }
+    /// Nil if the scan must read each session.
+    private var searchedNames: [RestrictedName]? = []
     var expiries = LoginExpiryTimers()
     var requests = AccessRequestTable()
     var ruleBudget = RuleBudget()
@@ -109,9 +119,15 @@ struct AuthorizationTracker {
     /// Records that a session has loaded the current rules before the scan has reached it.
     mutating func markRefreshed(_ index: Int32) { refreshed.insert(index) }
 
-    /// Returns the next cell to check, or nil at the end of the scan.
-    mutating func takeCell(cellCount: Int) -> Int? {
+    /// Returns the next cell to check, or nil at the end of the scan. It passes over a bounded number
+    /// of cells whose sessions have none of the names.
+    mutating func takeCell(cellCount: Int, _ tags: NameTags) -> Int? {
         guard hasCellsLeft(cellCount: cellCount) else { return nil }
+        if let searchedNames {
+            let step = Self.searchStep / max(searchedNames.count, 1)
+            let last = min(nextCell + step, passEnd, cellCount) - 1
+            nextCell = tags.firstCell(in: nextCell..<last, withAnyOf: searchedNames) ?? last
+        }
         nextCell += 1
         return nextCell - 1
     }

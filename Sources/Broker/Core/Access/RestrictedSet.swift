@@ -14,6 +14,12 @@ struct RestrictedSet<Member: Hashable> {
 
     var isAll: Bool { current == nil || previous == nil }
 
+    /// The members in no particular order, perhaps repeated. Nil if there are more than `limit`.
+    func members(atMost limit: Int) -> [Member]? {
+        guard let current, let previous, current.count + previous.count <= limit else { return nil }
+        return Array(current) + previous
+    }
+
     /// Nil adds all.
     mutating func add(_ members: [Member]?) {
         current?.formUnion(members ?? [])
@@ -28,12 +34,9 @@ struct RestrictedSet<Member: Hashable> {
 }
 
 extension RestrictedSet<RestrictedName> {
-    /// A ban also matches the name with which a client has logged in, which may not be its user.
     @inline(never)
     func hasName(of session: SessionHandle) -> Bool {
-        if contains(RestrictedName(session.pointee.names.clientID)) { return true }
-        if contains(RestrictedName(session.pointee.names.principal)) { return true }
-        return session.pointee.access?.identity.login.map { contains(RestrictedName($0.name)) }
-            == true
+        let names = session.restrictedNames
+        return names.indices.contains { contains(names[$0]) }
     }
 }

@@ -73,7 +73,7 @@ extension StoredConfiguration {
                 revisions.restriction = revision
                 restrictions.add(
                     revision, for: change.key.tenant,
-                    named: subject(of: change).map { [RestrictedName($0)] })
+                    named: subject(of: change).map { [$0] })
             }
             revisions[change.key.kind] = revision
             var written = revision
@@ -87,14 +87,16 @@ extension StoredConfiguration {
         write(Self.revisionsKey, revisions.bytes)
     }
 
-    /// The client ID or user that a restricting change concerns. Nil if it may concern any client.
-    private func subject(of change: StoredChange) -> String? {
+    /// The name that a restricting change concerns. Nil if it may concern clients of any name.
+    private func subject(of change: StoredChange) -> RestrictedName? {
         let name = String(decoding: change.key.name, as: UTF8.self)
         switch change.key.kind {
-        case .user, .purge: return name.isEmpty ? nil : name
+        case .user, .purge: return name.isEmpty ? nil : RestrictedName(name)
         case .ban:
             switch change.value.flatMap({ StoredBan(key: change.key, value: $0) })?.target {
-            case .client(let name), .user(let name): return name
+            case .client(let name), .user(let name): return RestrictedName(name)
+            case .network(let network) where network.prefixCount == 128:
+                return RestrictedName(address: network.address)
             case .network, .certificate, nil: return nil
             }
         case .tenant, .rules, .apiKey, .connector, .stream, .group, .restorePause, .deletedTenant,

@@ -16,6 +16,7 @@ struct LocalSessionTable: ~Copyable {
     var wills = WillTable()
     var mounts = MountTable()
     var certificates = CertificateExpiries()
+    var nameTags = NameTags()
     /// The sessions that are charged for a TLS connection that is not compact. Never iterated.
     var withOpenSSL: Set<Int32> = []
     private var coldStateCount = 0
@@ -132,7 +133,7 @@ struct LocalSessionTable: ~Copyable {
     /// Bytes of the cells, without the names, the wills and the cold states.
     var byteCount: Int {
         slab.byteCount + generations.capacity * MemoryLayout<UInt32>.stride + mounts.byteCount
-            + certificates.byteCount
+            + certificates.byteCount + nameTags.byteCount
     }
     var coldStateBytes: Int { coldStateCount * SessionColdState.byteCount }
 
@@ -148,5 +149,8 @@ struct LocalSessionTable: ~Copyable {
             nameBytes, is: all.reduce(0) { $0 + $1.pointee.names.byteCount }, "bytes of names")
         findings.expectCount(
             coldStateCount, is: all.count { $0.pointee.cold != nil }, "cold states")
+        findings.expect(
+            all.allSatisfy { $0.pointee.phase != .live || nameTags.isCurrent($0) },
+            "A ban would not find a connection by its names.")
     }
 }
