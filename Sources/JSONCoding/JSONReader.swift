@@ -10,6 +10,8 @@ package struct JSONError: Error, Equatable, CustomStringConvertible {
 /// Builds a `JSONValue` in one pass, with sorted members. Beyond the grammar of RFC 8259, it
 /// rejects text that is not UTF-8, duplicate members, and documents beyond `JSONLimits`.
 package struct JSONReader {
+    private static let usualMemberCount = 4
+
     private var scanner: JSONScanner
     private var valueCount = 0
     /// The name of the newest member, for errors.
@@ -78,6 +80,7 @@ package struct JSONReader {
 
     private mutating func members(depth: Int) throws(JSONError) -> [JSONMember] {
         var members: [JSONMember] = []
+        members.reserveCapacity(Self.usualMemberCount)
         var isSorted = true
         while try hasNext(before: "}", isFirst: members.isEmpty) {
             guard scanner.next == UInt8(ascii: "\"") else { throw fault() }
@@ -130,9 +133,16 @@ package struct JSONReader {
         do { return String(copying: try UTF8Span(validating: bytes)) } catch { return nil }
     }
 
+    private static func continuesNumber(_ byte: UInt8) -> Bool {
+        switch Unicode.Scalar(byte) {
+        case "0"..."9", "+", "-", ".": true
+        default: false
+        }
+    }
+
     private mutating func number() throws(JSONError) -> JSONValue {
         let start = scanner.offset
-        guard scanner.number(), !"0123456789+-.".utf8.contains(scanner.next) else {
+        guard scanner.number(), !Self.continuesNumber(scanner.next) else {
             throw fault("invalid number")
         }
         let text = String(decoding: scanner.bytes[start..<scanner.offset], as: UTF8.self)

@@ -41,8 +41,8 @@ struct BodyDecoder: JSONValueDecoder {
 
     func container<Key: CodingKey>(keyedBy type: Key.Type) throws -> KeyedDecodingContainer<Key> {
         let members = try require(value.members)
-        if let unknown = members.first(where: { Key(stringValue: $0.name) == nil }) {
-            throw Fault(kind: .unknown, path: "." + unknown.name)
+        for member in members where Key(stringValue: member.name) == nil {
+            throw Fault(kind: .unknown, path: "." + member.name)
         }
         return KeyedDecodingContainer(BodyObject(members: members))
     }
@@ -81,19 +81,7 @@ private struct BodyObject<Key: CodingKey>: KeyedDecodingContainerProtocol {
     var codingPath: [any CodingKey] { [] }
     var allKeys: [Key] { members.compactMap { Key(stringValue: $0.name) } }
 
-    /// A binary search, because an object that becomes a dictionary can be large.
-    private subscript(key: Key) -> JSONValue? {
-        let name = key.stringValue
-        var range = members.indices
-        while !range.isEmpty {
-            let middle = range.lowerBound + range.count / 2
-            if members[middle].name == name { return members[middle].value }
-            range =
-                name < members[middle].name
-                ? range.lowerBound..<middle : middle + 1..<range.upperBound
-        }
-        return nil
-    }
+    private subscript(key: Key) -> JSONValue? { members.value(named: key.stringValue) }
 
     private func decoder(_ key: Key) -> BodyDecoder { BodyDecoder(value: self[key] ?? .null) }
 
@@ -108,6 +96,28 @@ private struct BodyObject<Key: CodingKey>: KeyedDecodingContainerProtocol {
         return try decoder.decode(type, at: "." + key.stringValue)
     }
 
+    // The defaults of these three search for a member three times, and make a decoder for it.
+
+    func decodeIfPresent(_ type: String.Type, forKey key: Key) throws -> String? {
+        try decodeIfPresent(key) { $0.text }
+    }
+
+    func decodeIfPresent(_ type: Int.Type, forKey key: Key) throws -> Int? {
+        try decodeIfPresent(key) { $0.integer }
+    }
+
+    func decodeIfPresent(_ type: Bool.Type, forKey key: Key) throws -> Bool? {
+        try decodeIfPresent(key) { $0.flag }
+    }
+
+    @inline(__always)
+    private func decodeIfPresent<Value>(_ key: Key, as read: (JSONValue) -> Value?) throws -> Value? {
+        guard let value = self[key] else { return nil }
+        if let found = read(value) { return found }
+        guard value != .null else { return nil }
+        throw BodyDecoder.Fault(kind: .invalid(Value.self), path: "." + key.stringValue)
+    }
+
     func nestedContainer<Nested: CodingKey>(keyedBy type: Nested.Type, forKey key: Key) throws
         -> KeyedDecodingContainer<Nested>
     {
@@ -120,6 +130,21 @@ private struct BodyObject<Key: CodingKey>: KeyedDecodingContainerProtocol {
 
     func superDecoder() -> any Decoder { BodyDecoder(value: .object(members)) }
     func superDecoder(forKey key: Key) -> any Decoder { decoder(key) }
+}
+
+extension [JSONMember] {
+    /// A binary search, because an object that becomes a dictionary can be large.
+    fileprivate func value(named name: String) -> JSONValue? {
+        var range = indices
+        while !range.isEmpty {
+            let middle = range.lowerBound + range.count / 2
+            range =
+                self[middle].name < name
+                ? middle + 1..<range.upperBound : range.lowerBound..<middle
+        }
+        let position = range.lowerBound
+        return position < count && self[position].name == name ? self[position].value : nil
+    }
 }
 
 private struct BodyList: UnkeyedDecodingContainer {

@@ -6,12 +6,12 @@ import Policy
 
 extension AdminPublish {
     /// Validates `body`, and that the caller of `request` may publish in its tenant.
-    package init(_ body: PublishBody, _ request: AdminRequest) throws(Problem) {
+    package init(_ body: PublishBody, _ request: borrowing AdminRequest) throws(Problem) {
         try self.init(body, in: try request.tenant(named: body.tenant), request)
     }
 
     /// Validates `body` for a tenant in which the caller may publish.
-    package init(_ body: PublishBody, in tenant: TenantName, _ request: AdminRequest)
+    package init(_ body: PublishBody, in tenant: TenantName, _ request: borrowing AdminRequest)
         throws(Problem)
     {
         guard body.timeoutSeconds == nil else {
@@ -59,9 +59,9 @@ extension AdminProperties {
             userProperties.append(Pair(name: Array(name.utf8), value: Array(value.utf8)))
         }
         // MQTT encodes these lengths in two bytes.
-        let parts =
-            userProperties.flatMap { [$0.name, $0.value] }
-            + [contentType, responseTopic, correlationData].compactMap { $0 }
-        guard parts.allSatisfy({ $0.count <= 0xFFFF }) else { throw Problem(.propertyInvalid) }
+        var longest = max(
+            contentType?.count ?? 0, responseTopic?.count ?? 0, correlationData?.count ?? 0)
+        for pair in userProperties { longest = max(longest, max(pair.name.count, pair.value.count)) }
+        guard longest <= 0xFFFF else { throw Problem(.propertyInvalid) }
     }
 }

@@ -144,6 +144,7 @@ package enum BatchEndpoint {
 extension BatchBody {
     fileprivate func publishes(_ request: AdminRequest) throws(Problem) -> [AdminPublish] {
         var publishes: [AdminPublish] = []
+        publishes.reserveCapacity(messages.count)
         for (index, message) in messages.enumerated() {
             do throws(Problem) {
                 publishes.append(try AdminPublish(message, request))

@@ -38,10 +38,10 @@ package enum PublishEndpoint {
     package static func send(_ publishes: ArraySlice<AdminPublish>, _ client: AdminClient) async
         -> [Result<Outcome, Problem>]
     {
-        let requests = publishes.map { (NodeRequest.publish($0), $0.publisherHash) }
-        return zip(publishes, await client.askInOrder(requests)).map { publish, response in
+        let requests = publishes.map { (request: NodeRequest.publish($0), worker: $0.publisherHash) }
+        return zip(publishes.indices, await client.askInOrder(requests)).map { index, response in
             if case .refused(let refusal) = response {
-                return .failure(Problem(refusal, of: .publish(publish)))
+                return .failure(Problem(refusal, of: .publish(publishes[index])))
             }
             guard case .published(let outcome) = response else {
                 return .failure(Problem(.unavailable))
@@ -51,7 +51,7 @@ package enum PublishEndpoint {
             case .noMatchingSubscribers: return .success(.noMatchingSubscribers)
             case .dropped: return .success(.dropped)
             case .refused(let code):
-                return .failure(Problem(code, isRetained: publish.message.retain))
+                return .failure(Problem(code, isRetained: publishes[index].message.retain))
             }
         }
     }

@@ -20,7 +20,9 @@ package struct Input<Body>: Sendable {
     /// This prevents cross-site requests: a browser sends this content type to another origin only
     /// after a CORS preflight, which the server rejects.
     private func requireJSON() throws(Problem) {
-        let type = request.headers["content-type"]?.split(separator: ";").first.map {
+        let field = request.headers["content-type"]
+        if field == "application/json" { return }
+        let type = field?.split(separator: ";").first.map {
             $0.filter { $0 != " " }.lowercased()
         }
         guard type == "application/json" else {

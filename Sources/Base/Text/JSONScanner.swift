@@ -71,6 +71,15 @@ package struct JSONScanner {
 
     /// Stops at a quote, a backslash or a control character.
     private mutating func skipPlainText() {
+        let ones: UInt64 = 0x0101_0101_0101_0101
+        while offset + 8 <= bytes.count {
+            // A subtraction sets the highest bit of an ASCII byte that is less than its operand.
+            let word = bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+            let (quotes, backslashes) = (word ^ (0x22 * ones), word ^ (0x5C * ones))
+            let found = (word &- 0x20 * ones) | (quotes &- ones) | (backslashes &- ones)
+            guard found & ~word & (0x80 * ones) == 0 else { break }
+            offset += 8
+        }
         let rest = UnsafeRawBufferPointer(rebasing: bytes[offset...])
         offset += rest.firstIndex { $0 < 0x20 || $0 == 0x22 || $0 == 0x5C } ?? rest.count
     }

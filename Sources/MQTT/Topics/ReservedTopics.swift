@@ -3,10 +3,11 @@
 package enum ReservedTopics {
     /// The prefix of the topic on which mosquitto bridges report their connection state:
     /// `<prefix><client id>/state`.
-    private static let bridgePrefix = Array("$SYS/broker/connection/".utf8)
-    private static let roots = ["$SYS", "$share", "$oshare"].map { Array($0.utf8) }
+    @usableFromInline static let bridgePrefix = Array("$SYS/broker/connection/".utf8)
+    @usableFromInline static let roots = ["$SYS", "$share", "$oshare"].map { Array($0.utf8) }
 
     /// Whether the first level of a topic name is `$SYS`, `$share` or `$oshare`.
+    @inlinable
     package static func contains(_ topic: some Collection<UInt8>) -> Bool {
         guard topic.first == UInt8(ascii: "$") else { return false }
         let root = topic.prefix { $0 != UInt8(ascii: "/") }
@@ -21,7 +22,7 @@ package enum ReservedTopics {
         topic.first == UInt8(ascii: "$") && forbidsDollarTopic(topic, clientID: clientID)
     }
 
-    @usableFromInline
+    @inlinable @inline(never)
     static func forbidsDollarTopic(
         _ topic: some Collection<UInt8>, clientID: some Collection<UInt8>
     ) -> Bool {
@@ -35,7 +36,7 @@ package enum ReservedTopics {
         topic.first == UInt8(ascii: "$") && isStatisticUnderSys(topic)
     }
 
-    @usableFromInline
+    @inlinable @inline(never)
     static func isStatisticUnderSys(_ topic: some Collection<UInt8>) -> Bool {
         topic.starts(with: "$SYS/".utf8) && !topic.starts(with: bridgePrefix)
     }

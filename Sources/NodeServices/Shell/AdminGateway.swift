@@ -223,8 +223,12 @@ package final class AdminGateway: Sendable {
         heldBytes: Int = 0, encode: (UInt64, WorkerAddress) -> [UInt8] = { _, _ in [] }
     ) -> Envelope? {
         let outcome = table.withLock { admit(target, series, completion, heldBytes, encode, &$0) }
-        if let refusal = outcome.failure { completion(.refused(refusal)) }
-        return try? outcome.get()
+        switch consume outcome {
+        case .success(let envelope): return envelope
+        case .failure(let refusal):
+            completion(.refused(refusal))
+            return nil
+        }
     }
 
     @discardableResult

@@ -16,6 +16,7 @@ struct DelayedTopic {
 
     /// Returns nil unless the topic has a valid delay.
     init?(_ name: [UInt8], in tenant: UnsafeMutablePointer<TenantRecord>, now: WallTime) {
+        guard TopicPrefix(of: name) == .delayed else { return nil }
         let syntax = TopicSyntax(tenant.pointee.name, tenant.pointee.settings, nil)
         guard let parsed = try? syntax.parse(topic: name),
             case .delayed(let seconds?) = parsed.kind,
