@@ -46,6 +46,15 @@ package struct TableHash: Sendable {
         fold(value ^ key.0, key.1)
     }
 
+    /// The hash that `Set` and `Dictionary` ask for with `_rawHashValue`, for an ID that no client
+    /// chooses. Their own takes over 200 instructions.
+    @inlinable
+    package static func bucket(of id: UInt64, seed: Int) -> Int {
+        let product = (id ^ UInt64(truncatingIfNeeded: seed))
+            .multipliedFullWidth(by: 0x9E37_79B9_7F4A_7C15)
+        return Int(truncatingIfNeeded: product.high ^ product.low)
+    }
+
     @inlinable @inline(__always)
     func load(_ bytes: UnsafeRawBufferPointer, _ offset: Int) -> UInt64 {
         bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self)

@@ -8,6 +8,8 @@ package struct NodeID: Hashable, Comparable, Sendable {
     package init(_ rawValue: UInt64) { self.rawValue = rawValue }
     @inlinable
     package static func < (left: NodeID, right: NodeID) -> Bool { left.rawValue < right.rawValue }
+    @inlinable
+    package func _rawHashValue(seed: Int) -> Int { TableHash.bucket(of: rawValue, seed: seed) }
 }
 
 /// Identifies a cluster from its bootstrap onwards. A cluster never accepts data that belongs to
@@ -121,5 +123,9 @@ package struct RangeID: Hashable, Comparable, Sendable {
     @inlinable
     package static func < (left: RangeID, right: RangeID) -> Bool {
         (left.store.rawValue, left.number) < (right.store.rawValue, right.number)
+    }
+    @inlinable
+    package func _rawHashValue(seed: Int) -> Int {
+        TableHash.bucket(of: number &<< 3 | UInt64(store.rawValue), seed: seed)
     }
 }

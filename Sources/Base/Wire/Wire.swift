@@ -227,9 +227,13 @@ package struct Wire {
         _ items: inout [Item], _ width: Width, atMost: Int = .max
     ) {
         let count = count(items.count, width, atMost: atMost)
-        guard isReading else { return items.forEach { $0.write(to: &self) } }
-        items = []
-        while isValid, items.count < count { items.append(read()) }
+        if isReading { items = [] }
+        // Other modules call this unspecialized, and would look up generic types even for no item.
+        guard count > 0 else { return }
+        for index in 0..<count {
+            guard isValid else { return }
+            if isReading { items.append(read()) } else { items[index].write(to: &self) }
+        }
     }
 
     /// A list of pairs in the order of their keys. If a key is repeated, its last value counts.
@@ -269,10 +273,12 @@ package struct Wire {
     package mutating func bytes32() -> [UInt8] { Array(take(Int(readNumber(.u32)))) }
 
     /// Consumes the next bytes, without copying them.
+    @inline(__always)
     package mutating func take(_ count: Int) -> UnsafeRawBufferPointer {
         require(count <= unread.count)
-        defer { unread = UnsafeRawBufferPointer(rebasing: unread.dropFirst(count)) }
-        return UnsafeRawBufferPointer(rebasing: unread.prefix(count))
+        let end = min(count, unread.count)
+        defer { unread = UnsafeRawBufferPointer(rebasing: unread[end...]) }
+        return UnsafeRawBufferPointer(rebasing: unread[..<end])
     }
 
     /// Reads a value that has a decoder of its own.

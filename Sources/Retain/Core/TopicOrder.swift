@@ -61,6 +61,7 @@ struct FilterSeeker {
     /// `filter` must outlive the value.
     init(_ filter: UnsafeRawBufferPointer) {
         var levels: [UnsafeRawBufferPointer] = []
+        levels.reserveCapacity(filter.count { $0 == TopicOrder.slash } + 1)
         var start = 0
         for position in 0...filter.count
         where position == filter.count || filter[position] == TopicOrder.slash {
@@ -113,6 +114,7 @@ struct FilterSeeker {
     /// Returns `head` followed by the filter's levels from `index` up to the next wildcard.
     private func path(_ head: [UInt8], from index: Int) -> [UInt8] {
         var path = head
+        path.reserveCapacity(levels[index...].reduce(head.count) { $0 + $1.count + 1 })
         for (offset, level) in levels[index...].enumerated() {
             if Self.isPlus(level) || Self.isHash(level) {
                 if Self.isHash(level), offset > 0 { path.removeLast() }

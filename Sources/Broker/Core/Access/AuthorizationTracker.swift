@@ -8,7 +8,7 @@ import Policy
 /// ```
 /// Owned by one worker. Numbers begin at 1, so a result for token 0 is always ignored. Bounded by
 /// `WorkerLimits.pendingAuthorizationsMax`.
-struct AuthorizationTracker {
+struct AuthorizationTracker: ~Copyable {
     /// How many cells, times names, the search of `NameTags` covers in the time that it takes to
     /// read one session.
     private static let searchStep = 512

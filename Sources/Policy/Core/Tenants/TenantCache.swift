@@ -6,6 +6,10 @@ package struct TenantSlot: Hashable, Sendable {
     @usableFromInline package var index: Int32
     @inlinable
     package init(_ index: Int32) { self.index = index }
+    @inlinable
+    package func _rawHashValue(seed: Int) -> Int {
+        TableHash.bucket(of: UInt64(truncatingIfNeeded: index), seed: seed)
+    }
 }
 
 /// One loop's state for one tenant. Its address is stable.

@@ -5,7 +5,7 @@ import KV
 ///
 /// Owned by one worker. It has one entry per node and one per inbox range, and is empty on a node
 /// that belongs to no cluster.
-struct ClusterCoordinator {
+struct ClusterCoordinator: ~Copyable {
     /// The newest epoch of each other node that a link or the node registry has reported.
     private var peerEpochs: [NodeID: LivenessEpoch] = [:]
     /// Nodes whose newest known epoch has ended.
