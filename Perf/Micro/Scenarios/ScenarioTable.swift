@@ -3,7 +3,8 @@
 enum ScenarioTable {
     static let all: [Scenario] =
         CodecScenarios.all + TopicScenarios.all + SessionScenarios.all + WorkerScenarios.all
-        + BanScenarios.all + RaftScenarios.all + DistScenarios.all + RangeScenarios.all + PolicyScenarios.all
+        + BanScenarios.all + RaftScenarios.all + DistScenarios.all + RangeScenarios.all
+        + PolicyScenarios.all
         + LoopScenarios.all + LinkScenarios.all
 
     static func named(prefix: String) -> [Scenario] { all.filter { $0.name.hasPrefix(prefix) } }

@@ -111,7 +111,8 @@ private struct BodyObject<Key: CodingKey>: KeyedDecodingContainerProtocol {
     }
 
     @inline(__always)
-    private func decodeIfPresent<Value>(_ key: Key, as read: (JSONValue) -> Value?) throws -> Value? {
+    private func decodeIfPresent<Value>(_ key: Key, as read: (JSONValue) -> Value?) throws -> Value?
+    {
         guard let value = self[key] else { return nil }
         if let found = read(value) { return found }
         guard value != .null else { return nil }

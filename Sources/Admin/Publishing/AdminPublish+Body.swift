@@ -61,7 +61,9 @@ extension AdminProperties {
         // MQTT encodes these lengths in two bytes.
         var longest = max(
             contentType?.count ?? 0, responseTopic?.count ?? 0, correlationData?.count ?? 0)
-        for pair in userProperties { longest = max(longest, max(pair.name.count, pair.value.count)) }
+        for pair in userProperties {
+            longest = max(longest, max(pair.name.count, pair.value.count))
+        }
         guard longest <= 0xFFFF else { throw Problem(.propertyInvalid) }
     }
 }

@@ -38,7 +38,9 @@ package enum PublishEndpoint {
     package static func send(_ publishes: ArraySlice<AdminPublish>, _ client: AdminClient) async
         -> [Result<Outcome, Problem>]
     {
-        let requests = publishes.map { (request: NodeRequest.publish($0), worker: $0.publisherHash) }
+        let requests = publishes.map {
+            (request: NodeRequest.publish($0), worker: $0.publisherHash)
+        }
         return zip(publishes.indices, await client.askInOrder(requests)).map { index, response in
             if case .refused(let refusal) = response {
                 return .failure(Problem(refusal, of: .publish(publishes[index])))

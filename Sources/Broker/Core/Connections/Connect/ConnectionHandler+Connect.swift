@@ -365,6 +365,7 @@ extension ConnectionHandler {
     func finishConnect(_ session: SessionHandle, sessionPresent: Bool, resumesInput: Bool = true) {
         guard let cold = session.pointee.cold, let packet = cold.handshake.finish() else { return }
         session.pointee.transition(.connectAccepted)
+        router.direct.recordStart(of: session.ref)
         services.input.wakeUps.recordConnect(of: session.index, at: services.now)
         session.pointee.connectedAtSeconds = UInt32(
             clamping: services.wallTime.milliseconds / 1_000)

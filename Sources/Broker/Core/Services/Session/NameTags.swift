@@ -35,9 +35,11 @@ struct NameTags {
             let rest = (cells.lowerBound..<(first ?? cells.upperBound)).clamped(to: words.indices)
             let pattern = UInt64(name.tag) &* Self.lowBits
             // This loop has no branch, so that the compiler uses vector instructions.
-            guard words[rest].withUnsafeBufferPointer({
-                $0.reduce(0) { $0 | Self.zeroTags(in: $1 ^ pattern) }
-            }) != 0 else { continue }
+            guard
+                words[rest].withUnsafeBufferPointer({
+                    $0.reduce(0) { $0 | Self.zeroTags(in: $1 ^ pattern) }
+                }) != 0
+            else { continue }
             first = rest.first { Self.zeroTags(in: words[$0] ^ pattern) != 0 }
         }
         return first
