@@ -123,6 +123,7 @@ final class RetainedWorkload: Workload {
             let fresh = SteadyClient(
                 rig, in: tenant, "reader", .subscriber(Self.filter), isStored: false)
             reader = fresh
+            if world.scenario.seed % 2 == 1 { subscribeToEachTopic(fresh) }
             world.wait(500)
             reader = nil
             wrong = watchers.flatMap {
@@ -131,6 +132,14 @@ final class RetainedWorkload: Workload {
             fresh.client.cut()
             return wrong.isEmpty
         }
+    }
+
+    /// Reads the store with one packet of exact filters, instead of the wildcard.
+    private func subscribeToEachTopic(_ reader: SteadyClient) {
+        guard !undisturbed.isEmpty else { return }
+        reader.actor.retainHandling = .doNotSend
+        world.wait(500) { reader.actor.isSettled }
+        _ = reader.client.subscribe(undisturbed.flatMap(\.topics))
     }
 
     private func findFaults(of watcher: RigClient, stored: RigClient) -> [String] {
