@@ -36,6 +36,13 @@ private final class ThreeNodeConsensus {
 
         func endTurn() { log.endTurn(of: machine) }
 
+        /// Returns whether the node restarts when its worker has been stuck for ten seconds.
+        @discardableResult
+        func stallWorker() -> Bool {
+            for _ in 0..<10 { _ = machine.reviewWorkers(turns: [7]) }
+            return machine.reviewWorkers(turns: [7]) != nil
+        }
+
         func propose() {
             receive(.entryProposal) { writer in
                 writer.append(rangeID: ThreeNodeConsensus.range)
@@ -47,10 +54,11 @@ private final class ThreeNodeConsensus {
     static let range = RangeID(store: .inbox, number: 1)
     let members: [Member]
 
-    init() throws {
+    /// Proposals and transfers work only with the default range.
+    init(range: RangeID = ThreeNodeConsensus.range) throws {
         members = try (1...3).map { try Member(NodeID($0)) }
         let start = OpenedReplica(
-            covered: CoveredEntries(range: Self.range, index: 1, term: 1),
+            covered: CoveredEntries(range: range, index: 1, term: 1),
             members: GroupMembers(voters: members.map(\.node)),
             history: TermHistory(from: LogPosition(index: 1, term: 1)))
         for member in members { member.receive(.replicaOpened) { start.encode(into: &$0) } }
@@ -275,5 +283,29 @@ struct UnreachablePeerTests {
         for member in consensusGroup.members { recordSilence(to: member) }
         consensusGroup.tick(200)
         #expect(consensusGroup.leader === leader)
+    }
+}
+
+/// A node with a stuck worker restarts if the other two can do without it.
+struct StuckWorkerTests {
+    private func restarts(afterPeer fault: (ThreeNodeConsensus.Member) -> Void) throws -> Bool {
+        let consensusGroup = try ThreeNodeConsensus(range: .system)
+        consensusGroup.tick(100)
+        fault(consensusGroup.members[1])
+        consensusGroup.tick(100)
+        return consensusGroup.members[0].stallWorker()
+    }
+
+    @Test("a node with a stuck worker restarts beside a peer that is unfit, but can lead")
+    func unfitPeer() throws {
+        #expect(try restarts { _ in })
+        #expect(try restarts { $0.machine.recordDiskSpace(isFull: true, freeBytes: 0) })
+    }
+
+    @Test("a node with a stuck worker keeps running if a peer is stuck too, stops or is down")
+    func neededNode() throws {
+        #expect(try restarts { $0.stallWorker() } == false)
+        #expect(try restarts { $0.machine.beginShutdown() } == false)
+        #expect(try restarts { $0.isDown = true } == false)
     }
 }

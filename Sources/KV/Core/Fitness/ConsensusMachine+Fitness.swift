@@ -21,18 +21,19 @@ extension ConsensusMachine {
     }
 
     /// Takes the turns of the workers, once a second. Returns a stuck one if the node should die
-    /// for it. That helps only if the other voters of `system` have a fit majority, which then
-    /// takes over. A cause that stalls all nodes must not restart them. No majority needs a front
-    /// node.
+    /// for it. That helps only if a majority of the voters of `system` can lead without this node.
+    /// They need not be fit, because a drain, a slow disk or a hold-off can last for long.
+    /// A cause that stalls all nodes must not restart them. No majority needs a front node.
     package func reviewWorkers(turns: [UInt64]) -> Int? {
         fitness.loops.review(turns: turns)
         guard !isShuttingDown, let stuck = fitness.loops.hopelessWorker else { return nil }
         if options.isFront { return stuck }
         guard let voters = groups[.system]?.members.voters else { return nil }
-        let fit = voters.count {
-            $0 != address.node && peers.mayLead($0, electionTicks: options.electionTicks)
+        let able = voters.count {
+            $0 != address.node && peers.silence(of: $0) < options.electionTicks
+                && peers.unfitness(of: $0)?.allowsLeading != false
         }
-        return 2 * fit > voters.count ? stuck : nil
+        return 2 * able > voters.count ? stuck : nil
     }
 
     /// Returns the unfit ones among the running nodes. Called before each heartbeat.
