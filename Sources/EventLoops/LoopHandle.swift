@@ -94,7 +94,8 @@ package final class LoopHandle: @unchecked Sendable {
         signal(.connections)
     }
 
-    func requestTurn() { signal(.turn) }
+    /// Asks the loop for a turn. It takes no lock, so a stuck loop cannot hold up the caller.
+    package func requestTurn() { signal(.turn) }
 
     /// Asks the loop to stop accepting and to notify its handler.
     package func requestDrain() { signal(.drain) }

@@ -69,7 +69,7 @@ final class LoopHeartbeats: Sendable {
 
     /// Returns the turns of each worker, and wakes them all for another.
     func probe() -> [UInt64] {
-        defer { for handle in handles.withLock({ $0 }) { _ = handle.post([]) } }
+        defer { for handle in handles.withLock({ $0 }) { handle.requestTurn() } }
         return (0..<workers).map { cells.acquire($0 * Self.stride) }
     }
 }
