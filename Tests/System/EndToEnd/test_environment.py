@@ -17,7 +17,7 @@ from harness import wait_until
 from machine_faults import FORBIDS_RESOURCES, Machine
 from mqtt_client import Message
 
-PTRACE_SEIZE, PTRACE_INTERRUPT = 0x4206, 0x4207
+PTRACE_CONT, PTRACE_SEIZE, PTRACE_INTERRUPT = 7, 0x4206, 0x4207
 ALL_THREADS = 0x40000000
 
 
@@ -96,23 +96,38 @@ class EnvironmentTests(unittest.TestCase):
             self.assertEqual(len([backend.receive() for _ in range(150)]), 150)
 
     def stop_thread(self, thread):
-        """Stops one thread until its process ends or restarts."""
-        library = ctypes.CDLL(None)
-        attached = []
+        """Stops one thread until its process ends or restarts.
+
+        The thread must be asleep. Elsewhere it could hold a lock of the allocator, and so stop the whole process.
+        """
+        library, call = ctypes.CDLL(None), pathlib.Path(f"/proc/{thread}/syscall")
+        outcome = []
+
+        def stop_if_asleep():
+            asleep_in = call.read_text()
+            library.ptrace(PTRACE_INTERRUPT, thread, 0, 0)
+            os.waitpid(thread, ALL_THREADS)
+            if call.read_text() == asleep_in and asleep_in[0].isdigit():
+                return True
+            library.ptrace(PTRACE_CONT, thread, 0, 0)
+            return False
 
         def trace():
-            attached.append(library.ptrace(PTRACE_SEIZE, thread, 0, 0) == 0)
-            if attached[0]:
-                library.ptrace(PTRACE_INTERRUPT, thread, 0, 0)
-                while os.WIFSTOPPED(os.waitpid(thread, ALL_THREADS)[1]):
-                    pass
+            outcome.append(library.ptrace(PTRACE_SEIZE, thread, 0, 0) == 0 and wait_until(stop_if_asleep))
+            # A restart waits until the tracer has collected the thread.
+            while outcome[0] and os.WIFSTOPPED(os.waitpid(thread, ALL_THREADS)[1]):
+                pass
         threading.Thread(target=trace, daemon=True).start()
-        if not wait_until(lambda: attached)[0]:
+        if not wait_until(lambda: outcome, f"thread {thread} has stopped")[0]:
             self.skipTest("may not trace a process")
 
     def stop_workers(self, node):
         for thread in loops(node, r"loop-\d+|carrier"):
             self.stop_thread(thread)
+
+    def expect_restart(self, node):
+        wait_until(lambda: "is stuck" in node.log, "the node restarts for its stuck loop")
+        node.wait_ready()
 
     def test_a_leader_with_stuck_workers_restarts(self):
         stuck, healthy, _ = self.cluster.start(3, harness.UNTIMED | {"loops": 2})
@@ -124,15 +139,13 @@ class EnvironmentTests(unittest.TestCase):
         stuck.forget_listeners()
         self.stop_workers(stuck)
         self.assertLess(sensor.publish("live", "during"), 0x80)
-        wait_until(lambda: "is stuck" in stuck.log)
-        stuck.wait_ready()
+        self.expect_restart(stuck)
 
     def test_a_front_node_with_stuck_workers_restarts(self):
         _, front = self.cluster.start_with_front(harness.UNTIMED)
         front.forget_listeners()
         self.stop_workers(front)
-        wait_until(lambda: "is stuck" in front.log)
-        front.wait_ready()
+        self.expect_restart(front)
 
     def test_stuck_workers_restart_no_node_that_the_others_need(self):
         stuck, healthy, dead = self.cluster.start(3, harness.UNTIMED)
