@@ -388,8 +388,6 @@ extension NodeOptions {
         options.fanOut = fanOut
         options.direct = direct
         options.wakeUps = wakeUps
-        // In a cluster, `gatherEvents: true` means its fixed interval alone.
-        if isClustered, wakeUps.interval > .zero { options.wakeUps.isAutomatic = false }
         options.balancer = balancer
         options.throttler = throttler
         options.platformEvents = platformEvents

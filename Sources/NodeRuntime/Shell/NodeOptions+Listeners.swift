@@ -229,7 +229,6 @@ extension WakeUpOptions {
     fileprivate init(_ gathering: EventGathering) {
         switch gathering {
         case .auto: self.init(isAutomatic: true)
-        case .always: self.init(interval: EventGathering.alwaysInterval, isAutomatic: true)
         case .never: self.init()
         case .every(let interval): self.init(interval: interval)
         }

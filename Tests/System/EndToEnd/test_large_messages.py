@@ -95,10 +95,10 @@ class GatherEventsTests(unittest.TestCase):
         self.assertEqual(self.effective(), "auto")
 
     def test_explicit_values_are_kept(self):
-        for text, value in [("true", "true"), ("off", "false"), ("auto", "auto"), ("2ms", "2ms"), ("0", "false")]:
+        for text, value in [("true", "auto"), ("off", "false"), ("auto", "auto"), ("2ms", "2ms"), ("0", "false")]:
             self.assertEqual(self.effective("--set", f"gatherEvents={text}"), value)
 
     def test_another_value_is_refused(self):
         result = harness.apus("serve", "--print-config", "--set", "gatherEvents=sometimes")
         self.assertNotEqual(result.returncode, 0)
-        self.assertIn("must be auto, true or false", result.stderr)
+        self.assertIn("must be auto, false, or a duration", result.stderr)

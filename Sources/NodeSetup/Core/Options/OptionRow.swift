@@ -93,7 +93,7 @@ extension OptionRow {
         _ change: OptionChange, _ reason: String
     ) -> OptionRow {
         let longest = Units.text(duration: EventGathering.intervalMax)
-        let valid = "auto, true or false, or a duration up to \(longest)"
+        let valid = "auto, false, or a duration up to \(longest)"
         return scalar(
             name, valid, change, reason, read: { $0[keyPath: path].text }
         ) { root, text in

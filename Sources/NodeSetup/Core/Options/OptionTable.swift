@@ -34,9 +34,8 @@ package enum OptionTable {
         .gathering(
             "gatherEvents", \.gatherEvents, .restart,
             "Let a loop with many active clients read at most once in this time, which saves CPU "
-                + "and disk syncs, and adds latency. `auto` uses 1 to 2 ms on a busy node, unless "
-                + "a publish goes to a clean session or the interval limits a client's rate. "
-                + "`true` is like `auto`, but uses 250 us in those cases and in a cluster."),
+                + "and disk syncs, and adds latency. `auto`, or `true`, uses 1 to 2 ms on a busy "
+                + "node. While a client needs low latency, it delays only the others' writes."),
         .flag(
             "directDelivery", \.directDelivery, .restart,
             "Send a QoS 1 message straight to a persistent subscriber that is online, and store it "
