@@ -19,12 +19,12 @@ struct WakeUpPolicyTests {
             policy.review(at: now, load)
         }
 
-        /// Returns the interval after a second. `other` adds input in each millisecond.
+        /// Returns the interval at the end. `other` adds input in each millisecond.
         mutating func run(
-            perSecond: Int = 3_000, devices: Int32 = 3_000,
+            perSecond: Int = 3_000, devices: Int32 = 3_000, milliseconds: Int = 1_000,
             other: (inout WakeUpPolicy, _ millisecond: Int, Instant) -> Void = { _, _, _ in }
         ) -> Duration {
-            for millisecond in 1...1_000 {
+            for millisecond in 1...milliseconds {
                 now = now + .milliseconds(1)
                 let due = millisecond * perSecond / 1_000 - (millisecond - 1) * perSecond / 1_000
                 // The order within a turn varies, as it does on real sockets.
@@ -35,7 +35,7 @@ struct WakeUpPolicyTests {
                     policy.recordPublishes(1, from: next, isWritten: false, at: now)
                 }
                 if millisecond % 3 != 0 { other(&policy, millisecond, now) }
-                if policy.isReviewDue(at: now),
+                if policy.isReviewDue(at: now, load),
                     let notice = policy.review(
                         at: now, load, hasPeers: hasPeers, isCarried: isCarried)
                 {
@@ -43,6 +43,12 @@ struct WakeUpPolicyTests {
                 }
             }
             return policy.interval
+        }
+
+        /// Whether the write of this client would wait now.
+        func isPaced(_ client: Int32) -> Bool {
+            var copy = policy
+            return copy.recordWrite(of: client, at: now) > now
         }
 
         mutating func idle(for time: Duration) -> Duration {
@@ -84,7 +90,7 @@ struct WakeUpPolicyTests {
                 let index = Int32(millisecond * 5 + device)
                 other.recordPublishes(1, from: index, isWritten: false, at: now)
             }
-            if other.isReviewDue(at: now) { other.review(at: now, load) }
+            if other.isReviewDue(at: now, load) { other.review(at: now, load) }
         }
         #expect(interval == (isCarried ? WakeUpPolicy.automaticIntervalMin : automatic))
     }
@@ -96,12 +102,13 @@ struct WakeUpPolicyTests {
         var fleet = Fleet()
         #expect(fleet.run(perSecond: rate) > .zero)
         let interval = fleet.run(perSecond: rate) { policy, millisecond, now in
-            guard millisecond % 2 == 0 else { return }
+            guard policy.interval == .zero || millisecond % 2 == 0 else { return }
             for _ in 1...window {
                 policy.recordPublishes(1, from: 5_000, isWritten: false, at: now)
             }
         }
         #expect(interval == .zero)
+        #expect(fleet.isPaced(1) && !fleet.isPaced(5_000))
     }
 
     @Test("a client whose batches vary ends the automatic interval whenever that slows it")
@@ -144,14 +151,14 @@ struct WakeUpPolicyTests {
                 }
             }
         }
-        // The first estimate of a rate is rough, and may cost one `holdTime`.
-        #expect(intervals.count { $0 > .zero } >= 49)
+        // The first estimate of a rate is rough, and may cost a hold.
+        #expect(intervals.count { $0 > .zero } >= 55)
     }
 
     @Test("a backend that does not wait hides no client that does", arguments: [5_001, 5_064])
     func backendBesideLimitedPublisher(index: Int) {
         var fleet = Fleet()
-        let interval = fleet.run { policy, millisecond, now in
+        let interval = fleet.run(milliseconds: 850) { policy, millisecond, now in
             let count = 2 + millisecond % 3
             policy.recordPublishes(count, from: 5_000, isWritten: false, at: now)
             guard policy.interval == .zero || millisecond % 2 == 0 else { return }
@@ -165,10 +172,11 @@ struct WakeUpPolicyTests {
         var busy = Fleet()
         var quiet = Fleet(load: busy.load)
         #expect(busy.run() == automatic)
-        _ = quiet.run(perSecond: 0) { policy, _, now in
+        _ = quiet.idle(for: .seconds(1))
+        _ = quiet.run(perSecond: 0, milliseconds: 20) { policy, _, now in
             policy.recordPublishes(1, from: 7, isWritten: false, at: now)
         }
-        #expect(busy.run() == .zero)
+        #expect(busy.run(milliseconds: 1) == .zero)
     }
 
     @Test("a subscriber ends the automatic interval only if its Receive Maximum limits it")
@@ -207,22 +215,108 @@ struct WakeUpPolicyTests {
     func cleanSession() {
         var first = Fleet()
         var second = Fleet(load: first.load)
-        let interval = first.run { policy, millisecond, now in
+        let interval = first.run(milliseconds: 500) { policy, millisecond, now in
             if millisecond == 10 {
                 policy.recordPublishes(1, from: 7, isWritten: true, at: now)
             }
         }
         #expect(interval == .zero)
-        #expect(second.run() == .zero)
-        _ = second.idle(for: WakeUpPolicy.holdTime)
-        #expect(second.run() == automatic)
+        #expect(second.run(milliseconds: 500) == .zero)
+        #expect(first.isPaced(1) && second.isPaced(1))
+        #expect(second.run(milliseconds: 250) == automatic)
+        #expect(!second.isPaced(1))
+    }
+
+    @Test("a hold lasts twice as long as the signs have come, and starts anew after a pause")
+    func hold() {
+        var hold = GrowingHold()
+        let lengths = [1_000, 1_600, 3_000, 7_500, 18_000, 40_000].map {
+            let now = Instant.zero + .milliseconds($0)
+            hold.recordSign(at: now)
+            return hold.end - now
+        }
+        #expect(lengths == [500, 1_200, 4_000, 10_000, 10_000, 500].map { .milliseconds($0) })
+    }
+
+    @Test("messages for clean sessions count for pacing if they are stored too")
+    func storedAndWritten() {
+        let isPaced = [false, true].map { isStored in
+            var fleet = Fleet()
+            _ = fleet.run(perSecond: 0) { policy, millisecond, now in
+                policy.recordRead(from: Int32(millisecond))
+                if isStored { _ = policy.recordWrite(of: Int32(millisecond), at: now) }
+                policy.recordPublishes(1, from: Int32(millisecond), isWritten: true, at: now)
+            }
+            return fleet.isPaced(1)
+        }
+        #expect(isPaced == [false, true])
+    }
+
+    @Test("beside a clean session, a publisher that awaits each PUBACK is rarely paced")
+    func pacedLockStep() {
+        var fleet = Fleet()
+        var (slowed, fleetFree) = (0, 0)
+        _ = fleet.run(milliseconds: 20_000) { policy, millisecond, now in
+            policy.recordPublishes(1, from: 7, isWritten: true, at: now)
+            if policy.recordWrite(of: 1, at: now) == .zero { fleetFree += 1 }
+            let isPaced = policy.recordWrite(of: 5_000, at: now) != .zero
+            if isPaced { slowed += 1 }
+            guard !isPaced || millisecond % 4 == 0 else { return }
+            policy.recordPublishes(1, from: 5_000, isWritten: false, at: now)
+        }
+        #expect((1...600).contains(slowed))
+        #expect(fleetFree <= 250)
+    }
+
+    @Test("a burst costs a backend's commands their interval for about a second")
+    func burst() {
+        var fleet = Fleet()
+        var delayed = 0
+        _ = fleet.run(perSecond: 0, milliseconds: 5_000) { policy, millisecond, now in
+            policy.recordRead(from: Int32(millisecond))
+            if policy.interval > .zero { delayed += 1 }
+            let count = (2_001...2_200).contains(millisecond) ? 50 : 3
+            policy.recordPublishes(count, from: 5_000, isWritten: false, at: now)
+        }
+        #expect(delayed >= 3_500)
+    }
+
+    @Test("a connection's first messages are not paced")
+    func newConnection() {
+        var fleet = Fleet()
+        _ = fleet.run { policy, _, now in
+            policy.recordPublishes(1, from: 7, isWritten: true, at: now)
+        }
+        fleet.policy.recordConnect(of: 5_000, at: fleet.now)
+        #expect(!fleet.isPaced(5_000))
+        _ = fleet.run(milliseconds: 21)
+        #expect(fleet.isPaced(5_000))
+    }
+
+    @Test("pings start the interval while they far outnumber other reads", arguments: [100, 300])
+    func pings(publishesPerSecond: Int) {
+        var fleet = Fleet()
+        let interval = fleet.run(perSecond: publishesPerSecond) { policy, millisecond, _ in
+            for _ in 0..<3 {
+                policy.recordRead(from: Int32(millisecond))
+                policy.recordPing()
+            }
+        }
+        #expect(interval == (publishesPerSecond == 100 ? automatic : .zero))
+    }
+
+    @Test("commands that nobody awaits wait only beside a crowd", arguments: [20, 3_000])
+    func unawaited(devices: Int32) {
+        var fleet = Fleet()
+        _ = fleet.run(perSecond: 200, devices: devices)
+        #expect((fleet.policy.unawaitedDeadline(at: fleet.now) > fleet.now) == (devices > 20))
     }
 
     @Test("a client that awaits ten PUBACKs and then works ends the automatic interval")
     func awaitedBursts() {
         var fleet = Fleet()
         #expect(fleet.run() == automatic)
-        let interval = fleet.run { policy, millisecond, now in
+        let interval = fleet.run(milliseconds: 500) { policy, millisecond, now in
             guard millisecond % 45 < 20, millisecond % 45 % 2 == 0 else { return }
             policy.recordPublishes(1, from: 5_000, isWritten: false, at: now)
         }
@@ -239,7 +333,7 @@ struct WakeUpPolicyTests {
         _ = fleet.run(perSecond: 0, other: publish)
         #expect(fleet.run(other: publish) > .zero)
         fleet.policy.recordClose(of: 5_000, at: fleet.now)
-        #expect(fleet.run(other: publish) == .zero)
+        #expect(fleet.run(milliseconds: 500, other: publish) == .zero)
     }
 
     @Test("only brief connections in quick succession end the interval", arguments: [5, 30])
@@ -266,7 +360,9 @@ struct WakeUpPolicyTests {
                     policies[worker].recordRead(from: client)
                     policies[worker].recordPublishes(1, from: client, isWritten: false, at: now)
                 }
-                if policies[worker].isReviewDue(at: now) { policies[worker].review(at: now, load) }
+                if policies[worker].isReviewDue(at: now, load) {
+                    policies[worker].review(at: now, load)
+                }
             }
         }
         #expect(policies.allSatisfy { $0.interval == (workers == 8 ? automatic : .zero) })
@@ -286,20 +382,20 @@ struct WakeUpPolicyTests {
         #expect(busy.run() == automatic)
         #expect(quiet.policy.receive(.gathers, at: quiet.now, quiet.load) == nil)
         _ = quiet.idle(for: .zero)
-        _ = quiet.run(perSecond: 0) { policy, _, now in
+        _ = quiet.run(perSecond: 0, milliseconds: 100) { policy, _, now in
             policy.recordPublishes(1, from: 7, isWritten: false, at: now)
         }
         #expect(quiet.notices == [.needsLowLatency])
         _ = busy.policy.receive(.needsLowLatency, at: busy.now, busy.load)
-        #expect(busy.run() == .zero)
-        _ = busy.idle(for: WakeUpPolicy.holdTime * 2)
+        #expect(busy.run(milliseconds: 400) == .zero)
         #expect(busy.run() == automatic)
     }
 
     @Test("a node that must not gather objects to a peer that does")
     func objection() {
         let responses = [Duration.zero, .milliseconds(2)].map {
-            WakeUpPolicy(.init(interval: $0)).receive(.gathers, at: .zero, NodeLoad())
+            var policy = WakeUpPolicy(.init(interval: $0))
+            return policy.receive(.gathers, at: .zero, NodeLoad())
         }
         #expect(responses == [.needsLowLatency, nil])
     }
@@ -318,5 +414,6 @@ struct WakeUpPolicyTests {
     func off() {
         var fleet = Fleet(WakeUpOptions())
         #expect(fleet.run() == .zero)
+        #expect(!fleet.isPaced(1) && fleet.policy.unawaitedDeadline(at: fleet.now) == .zero)
     }
 }

@@ -153,6 +153,8 @@ package final class Rig {
         node.load = options.load
         node.fanOut = options.fanOut
         node.direct = options.direct
+        node.wakeUps.isAutomatic = options.pacesWrites
+        node.wakeUps.isAlwaysBusy = options.pacesWrites
         node.balancer = options.balancer
         node.verifyInterval = options.verifyInterval
         if options.matchVisits > 0 { node.matchVisits = options.matchVisits }
@@ -705,6 +707,9 @@ package final class Rig {
             isMoving = true
         } else {
             rigWorker.wakesAt = rigWorker.deadline
+        }
+        if options.pacesWrites, rigWorker.worker.isWakeUpReviewDue {
+            _ = rigWorker.worker.reviewWakeUps(isCarried: false)
         }
         observe(rigWorker, index)
         carry(rigWorker.worker.sendBuffer, from: rigWorker.worker.address, index)

@@ -63,6 +63,8 @@ package struct RigOptions: Sendable {
     var mailDelayMilliseconds = 0
     package var fanOut = FanOutLimits()
     package var direct = DirectLimits()
+    /// Whether commands wait for each other as on a busy node. No loop gathers its reads.
+    package var pacesWrites = false
     /// If nil, no load is measured, and ranges change only when the test changes them.
     package var balancer: BalancerOptions?
     /// How often each range is verified, or zero. Needs a disk.

@@ -6,8 +6,8 @@ again. Timers, preemption and slow syncs disturb single messages, so a result is
 A row passes with its first round within the ceiling. Slow messages rightly cost more: they meet timers, and a leader
 sends them to all followers. Run it on an idle machine: a row that has measured too few quick messages fails.
 
-The last rows count what `gatherEvents` saves and costs: syncs per command and per message of a fleet, and
-intervals per commit.
+The last rows count what `gatherEvents` saves and costs: syncs per command and per message of a fleet, turns
+per ping, and intervals per commit.
 """
 
 import contextlib
@@ -20,7 +20,7 @@ from collections.abc import Callable, Iterator
 
 import harness
 import system_calls
-from mqtt_client import PINGREQ, PUBACK, PUBLISH, Client, prefixed
+from mqtt_client import PINGREQ, PINGRESP, PUBACK, PUBLISH, Client, prefixed
 from system_calls import Unavailable
 
 MESSAGES = 100
@@ -42,8 +42,11 @@ COMMANDS_PER_SECOND = 2700
 # An interval of 2 ms gives 0.19.
 SYNCS_PER_COMMAND_MAX = 0.3
 FLEET_PER_SECOND = 3000
-# By nodes and loops. Without an interval, each node syncs about 0.7 times for a message.
-FLEET_SYNCS_MAX = {(1, 4): 0.45, (3, 1): 0.45}
+# By nodes, loops, and whether a clean session subscribes too. Without an interval, each node syncs about 0.7 times for
+# a message.
+FLEET_SYNCS_MAX = {(1, 4, False): 0.45, (3, 1, False): 0.45, (1, 2, True): 0.3}
+# Without an interval, each ping takes a turn.
+TURNS_PER_PING_MAX = 0.4
 # Long enough for a commit to fit. One that waits for the next interval takes 2.
 INTERVAL_MILLISECONDS = 10
 INTERVALS_PER_COMMIT_MAX = 1.5
@@ -189,12 +192,32 @@ def check_commands(poller: str) -> bool:
         return has_round_within(f"syncs per command ({poller})", SYNCS_PER_COMMAND_MAX, measure)
 
 
-def check_fleet(count: int, loops: int) -> bool:
-    """Many devices publish in turn, with the default `gatherEvents`."""
+def check_pings() -> bool:
+    with harness.Cluster() as cluster:
+        node, = cluster.start(1, {"loops": 1})
+        crowd = connect_crowd(node)
+
+        def measure() -> float:
+            before, start = node.metrics()["apus_loop_turns_total"], time.monotonic()
+            for number in range(FLEET_PER_SECOND):
+                time.sleep(max(0, start + number / FLEET_PER_SECOND - time.monotonic()))
+                crowd[number % CROWD].send(PINGREQ)
+            for number in range(FLEET_PER_SECOND):
+                crowd[number % CROWD].expect(PINGRESP)
+            return (node.metrics()["apus_loop_turns_total"] - before) / FLEET_PER_SECOND
+
+        return has_round_within("turns per ping", TURNS_PER_PING_MAX, measure)
+
+
+def check_fleet(count: int, loops: int, has_clean_session: bool) -> bool:
+    """Many devices publish in turn, with the default `gatherEvents`. A clean session leaves only the writes paced."""
     with harness.Cluster() as cluster:
         nodes = cluster.start(count, {"loops": loops, "cluster.ranges.inbox": 1, "cluster.balancer.enabled": False})
         connect_crowd(nodes[0], loops=0)
         devices = [nodes[number % count].connect(f"device-{number}", version=4) for number in range(300)]
+        dashboard = nodes[0].connect("dashboard", version=4)
+        if has_clean_session:
+            dashboard.subscribe("fleet", qos=0)
 
         def syncs() -> float:
             return sum(node.metrics()["apus_fsync_duration_seconds_count"] for node in nodes) / count
@@ -211,7 +234,8 @@ def check_fleet(count: int, loops: int) -> bool:
         # The counters are refreshed once a second, so the first round would miss some syncs.
         measure()
         title = f"syncs per message of a fleet ({count} node(s), {loops} loop(s))"
-        return has_round_within(title, FLEET_SYNCS_MAX[count, loops], measure)
+        title += " beside a clean session" * has_clean_session
+        return has_round_within(title, FLEET_SYNCS_MAX[count, loops, has_clean_session], measure)
 
 
 def check_commits(poller: str, count: int, loops: int) -> bool:
@@ -259,7 +283,8 @@ def main() -> int:
             results.extend(check_commits(poller, count, loops) for count, loops in ((1, 1), (1, 2), (3, 1)))
         except Unavailable as reason:
             print(f"skipped: gatherEvents with {poller}, because {reason}")
-    results.extend(check_fleet(count, loops) for count, loops in FLEET_SYNCS_MAX)
+    results.extend(check_fleet(*row) for row in FLEET_SYNCS_MAX)
+    results.append(check_pings())
     return 0 if results and all(results) else 1
 
 

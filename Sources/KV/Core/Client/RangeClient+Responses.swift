@@ -93,7 +93,7 @@ extension RangeClient {
         } else if index == 0 {
             awaitResponse(of: route, attempts: 0, now)
         }
-        if !route.waiting.isEmpty { markDirty(route) }
+        if !route.waiting.isEmpty, !route.hold.isHeld { markDirty(route) }
     }
 
     /// Pauses the lane and schedules a retry soon, starting from its oldest number.

@@ -31,6 +31,7 @@ extension RigOptions {
         lateMailPercent = scenario[.lateMailPercent]
         lateResponsePercent = scenario[.lateLoginPercent]
         hostFaultPercent = scenario[.hostFaultPercent]
+        pacesWrites = scenario.has(.pacedWrites)
         splitsMax = 1
         mailDelayMilliseconds = scenario[.mailDelayMilliseconds]
         setLimits(of: scenario)

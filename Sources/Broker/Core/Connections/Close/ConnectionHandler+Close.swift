@@ -169,7 +169,8 @@ extension ConnectionHandler {
         subscriptionHandler.leave(session)
         let command = session.pointee.flags.contains(.attached) ? detachCommand(session) : nil
         if command != nil || DepartureTask.isNeeded(for: session) {
-            router.beginDeparture(DepartureTask(session, owner(session), command))
+            router.beginDeparture(
+                DepartureTask(session, owner(session), command, isForced: isForced))
         } else if session.pointee.flags.contains(.owned) {
             services.release(services.sessionName(session), session.pointee.ownerEpoch)
         }

@@ -36,6 +36,8 @@ extension ConnectionHandler {
 
     private func carryOut(_ message: OwnerEvictMessage, from leader: WorkerAddress) {
         let ref = SessionRef(token: message.connectionToken)
+        // The detach of a closed connection may be waiting for another write.
+        if router.isDeparting(ref) { services.client.releaseHeldCommands() }
         let session = services.find(ref)
         let isOwner = session?.pointee.ownerEpoch == message.ownerEpoch
         if let session,

@@ -203,6 +203,7 @@ extension ConnectionHandler {
             handleAcknowledgement(header.type, packet, session)
         case .pingreq:
             try PingPacket.check(header, decodeOptions(session))
+            services.input.wakeUps.recordPing()
             services.sendPingResponse(session)
             services.report(.pingReq, session) { .packet(.pingReq(answered: true)) }
         case .subscribe, .unsubscribe, .disconnect, .auth, .connect, .connack, .suback, .unsuback,

@@ -12,16 +12,18 @@ extension PublishRouter {
         _ batch: InsertBatches.Batch, _ task: InsertTask, mayExceedLimits: Bool = false,
         writeRecord: (inout ByteWriter) -> Void = { _ in }
     ) -> Bool {
+        // Replays and leases have their own flow control.
+        let isPublish = task.replay == nil && task.lease == nil
+        let deadline = isPublish ? services.publishDeadline() : .zero
         let isAccepted = services.submit(.insert(task)) { token in
             InboxKeys.withRoutingKey(batch.bucket) { key in
                 client.propose(
-                    .inbox, key: key, token: token, now: services.now,
+                    .inbox, key: key, token: token, now: services.now, by: deadline,
                     mayExceedLimits: mayExceedLimits
                 ) { batch.write(into: &$0, writeRecord) }
             }
         }
-        // Replays and leases have their own flow control.
-        guard isAccepted, task.replay == nil, task.lease == nil else { return isAccepted }
+        guard isAccepted, isPublish else { return isAccepted }
         task.charge = chargeStored(batch.weight, to: task.tenant)
         return true
     }

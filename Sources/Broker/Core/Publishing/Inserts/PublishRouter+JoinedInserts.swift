@@ -13,7 +13,7 @@ struct JoinedPublish {
     var charge: WindowCharge
 }
 
-/// Gives the publishes of a turn one insert command if they go to the same queue, as those of a
+/// Gives the publishes of a write one insert command if they go to the same queue, as those of a
 /// fleet do. They then share one operation, one lookup of the queue and one result.
 ///
 /// A command has one receiver, so a split of its range never divides it. A publish joins only the
@@ -38,8 +38,9 @@ extension PublishRouter {
         round: GroupDiversion.Round?
     ) -> Bool {
         var first: InsertTask?
+        let deadline = services.publishDeadline()
         let hasJoined = InboxKeys.withRoutingKey(batch.bucket) { key in
-            client.extendLastCommand(.inbox, key: key, now: services.now) {
+            client.extendLastCommand(.inbox, key: key, now: services.now, by: deadline) {
                 token, offset, bytes in
                 guard case .insert(let task) = services.operations.operation(token),
                     task.isJoinable,

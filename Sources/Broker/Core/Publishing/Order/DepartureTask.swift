@@ -31,6 +31,9 @@ final class DepartureTask {
     let tenant: TenantSlot
     /// Nil if the inbox has no record of the connection.
     let command: DetachCommand?
+    /// Whether the detach may wait for another write: its client has left, and a crash that loses
+    /// it neither publishes a will nor changes an expiry.
+    let isUnawaited: Bool
     /// One bit for each remaining step.
     private var steps: UInt8 = 0
     private let hasPublishedQoS0: Bool
@@ -40,10 +43,13 @@ final class DepartureTask {
     private var hasUntrackedInserts = false
 
     init(
-        _ session: SessionHandle, _ owner: OwnerAnnounceMessage, _ command: DetachCommand?
+        _ session: SessionHandle, _ owner: OwnerAnnounceMessage, _ command: DetachCommand?,
+        isForced: Bool
     ) {
         self.owner = owner
         self.command = command
+        isUnawaited =
+            !isForced && !session.pointee.flags.contains(.hasWill) && command?.expirySeconds == nil
         publisher = session.pointee.publisherHash
         hasPublishedQoS0 = session.pointee.flags.contains(.publishedQoS0)
         tenant = session.pointee.tenant

@@ -107,6 +107,7 @@ struct Departures {
         var done: [DepartureTask] = []
         if !abandoned.isEmpty, !client.hasAbandonedCommands(.retain) { swap(&done, &abandoned) }
         guard let first = inserting.first else { return done }
+        client.releaseHeldCommands()
         let oldest = client.oldestPendingCommand(.inbox)
         guard first.proposedBy < oldest || hasFinishedInserts else { return done }
         hasFinishedInserts = false

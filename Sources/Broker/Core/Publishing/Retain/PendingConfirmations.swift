@@ -15,6 +15,8 @@ struct PendingConfirmations {
     private var delivering: ArraySlice<(request: ConfirmationRequest, round: UInt64)> = []
     private(set) var count = 0
 
+    var awaitsInserts: Bool { !inserting.isEmpty }
+
     mutating func add(_ request: ConfirmationRequest, now: Instant) {
         slicing.append((request, now))
         count += 1

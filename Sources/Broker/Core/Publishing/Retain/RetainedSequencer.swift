@@ -104,6 +104,7 @@ struct RetainedSequencer: ~Copyable {
         confirmations.advance(
             stored, oldestInsert: services.client.oldestPendingCommand(.inbox), &departures,
             now: services.now)
+        if confirmations.awaitsInserts { services.client.releaseHeldCommands() }
     }
 
     mutating func sendConfirmations(endedRounds: UInt64) {

@@ -16,11 +16,16 @@ struct BriefConnections {
         latest[Int(index) & (Self.slotCount - 1)] = (index, now)
     }
 
+    /// Whether the connection would be brief if it ended now.
+    func isNew(_ index: Int32, at now: Instant) -> Bool {
+        let last = latest[Int(index) & (Self.slotCount - 1)]
+        return last.index == index && now.nanoseconds(since: last.at) <= WakeUpPolicy.quickGapMax
+    }
+
     mutating func recordClose(of index: Int32, at now: Instant) {
-        let slot = Int(index) & (Self.slotCount - 1)
-        guard latest[slot].index == index else { return }
-        if now.nanoseconds(since: latest[slot].at) <= WakeUpPolicy.quickGapMax { count += 1 }
-        latest[slot].index = -1
+        guard isNew(index, at: now) else { return }
+        count += 1
+        latest[Int(index) & (Self.slotCount - 1)].index = -1
     }
 
     mutating func takeCount() -> UInt64 { exchange(&count, with: 0) }

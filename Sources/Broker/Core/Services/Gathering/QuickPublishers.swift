@@ -62,6 +62,7 @@ private struct PublishRate {
     private var surplus = 0.0
 
     /// Records a read that came `gap` nanoseconds after the last. Returns whether the rate differs.
+    /// The earlier rate is then forgotten, so that it cannot spoil the next measurement.
     mutating func record(_ count: Double, after gap: Double) -> Bool {
         reads &+= 1
         window.publishes += count
@@ -70,7 +71,10 @@ private struct PublishRate {
         deficit = max(0, deficit + Self.ratioMin * rate * gap - count)
         surplus = max(0, surplus + count - Self.ratioMax * rate * gap)
         // The publishes of one gap may take several reads.
-        return max(deficit, surplus) > Self.deviationMax + rate * Double(WakeUpPolicy.quickGapMax)
+        let allowed = Self.deviationMax + rate * Double(WakeUpPolicy.quickGapMax)
+        guard max(deficit, surplus) > allowed else { return false }
+        withoutInterval = Sample()
+        return true
     }
 
     mutating func endWindow(wasFree: Bool) {
@@ -89,8 +93,12 @@ private struct PublishRate {
     }
 }
 
-/// Finds out whether the automatic interval slows a quick publisher, by comparing its rates with
-/// and without the interval. The pattern of its packets cannot show what a client waits for.
+/// Finds out whether an interval between reads or writes slows a quick publisher, by comparing its
+/// rates with and without one. The pattern of its packets cannot show what a client waits for.
+///
+/// A client that may be slowed is *exempt* for a `GrowingHold`: its writes wait for no others, and
+/// its rate is measured again. So are the sessions that share its slot, because two quick clients
+/// would take the slot from each other.
 ///
 /// Owned by a `WakeUpPolicy`. Its size is constant.
 struct QuickPublishers {
@@ -100,6 +108,21 @@ struct QuickPublishers {
         var index: Int32 = -1
         var lastRead = Instant.zero
         var rate = PublishRate()
+        var hold = GrowingHold()
+        /// Whether the hold was on when this window began.
+        var isExempt = false
+    }
+
+    /// What delays the publishes of a worker's clients during a window.
+    enum Delay {
+        case none
+        /// The writes of those that are not exempt.
+        case writes
+        case reads
+
+        fileprivate func applies(isExempt: Bool) -> Bool {
+            self == .reads || self == .writes && !isExempt
+        }
     }
 
     /// The publishers that are watched at a time. A power of two.
@@ -108,19 +131,29 @@ struct QuickPublishers {
     /// By session index modulo `slotCount`.
     private var slots = [Slot](repeating: Slot(), count: slotCount)
 
-    /// Records a read with `count` publishes. Returns true for a quick client that is new, or whose
-    /// rate differs from the one that it had without an interval.
+    /// Records a read with `count` publishes. Returns true if `delay` applies to a quick client
+    /// that is new, or whose rate differs from the one that it had without a delay. The window must
+    /// then end, and the client is exempt from the next one on.
     @inline(never)
-    mutating func record(_ count: Int, from index: Int32, at now: Instant) -> Bool {
-        Self.record(count, from: index, at: now, in: &slots[Int(index) & (Self.slotCount - 1)])
+    mutating func record(_ count: Int, from index: Int32, under delay: Delay, at now: Instant)
+        -> Bool
+    {
+        let slot = Int(index) & (Self.slotCount - 1)
+        guard Self.record(count, from: index, at: now, in: &slots[slot]),
+            delay.applies(isExempt: slots[slot].isExempt)
+        else { return false }
+        slots[slot].hold.recordSign(at: now)
+        return true
     }
+
+    func isExempt(_ index: Int32) -> Bool { slots[Int(index) & (Self.slotCount - 1)].isExempt }
 
     private static func record(
         _ count: Int, from index: Int32, at now: Instant, in slot: inout Slot
     ) -> Bool {
         guard slot.index == index else {
             guard slot.search.add(index, at: now) else { return false }
-            slot = Slot(index: index, lastRead: now)
+            slot = Slot(index: index, lastRead: now, hold: slot.hold, isExempt: slot.isExempt)
             return true
         }
         let gap = now.nanoseconds(since: slot.lastRead)
@@ -135,8 +168,10 @@ struct QuickPublishers {
         if slots[slot].index == index { slots[slot].index = -1 }
     }
 
-    /// `wasFree` means that no worker had an interval in this window.
-    mutating func endWindow(wasFree: Bool) {
-        for at in slots.indices { slots[at].rate.endWindow(wasFree: wasFree) }
+    mutating func endWindow(under delay: Delay, at now: Instant) {
+        for at in slots.indices {
+            slots[at].rate.endWindow(wasFree: !delay.applies(isExempt: slots[at].isExempt))
+            slots[at].isExempt = slots[at].hold.isOn(at: now)
+        }
     }
 }

@@ -1,12 +1,29 @@
 import Base
 import KV
 
-/// Connects the worker's `WakeUpPolicy` with the loop and with the other nodes.
+/// Connects the worker's `WakeUpPolicy` with the loop, the commands and the other nodes.
 extension WorkerServices {
     /// Whether the loop needs a new interval from `reviewWakeUps`. Ask at the end of each turn.
-    var isWakeUpReviewDue: Bool {
-        input.wakeUps.isReviewDue(at: now)
-            || input.wakeUps.isGathering && nodeLoad.gathering.holds(.lowLatency, at: now)
+    var isWakeUpReviewDue: Bool { input.wakeUps.isReviewDue(at: now, nodeLoad) }
+
+    /// The time until which a command for a publish may wait for others, or zero. A publish that
+    /// has already waited for its route or its retain range waits no longer.
+    @inline(__always)
+    func publishDeadline() -> Instant {
+        guard let index = input.receiving else { return .zero }
+        return input.wakeUps.recordWrite(of: index, at: now)
+    }
+
+    /// The same for the command of any operation but an insert.
+    func deadline(of operation: Operation) -> Instant {
+        if case .retain = operation { return publishDeadline() }
+        if case .departure(let task) = operation, task.isUnawaited {
+            return input.wakeUps.unawaitedDeadline(at: now)
+        }
+        if case .intentsCompleted(let task) = operation, task.isOwn {
+            return input.wakeUps.unawaitedDeadline(at: now)
+        }
+        return .zero
     }
 
     /// Returns the least time between two wake-ups of the loop. It may add to `sendBuffer`.

@@ -21,6 +21,9 @@ package struct InputScheduler {
     /// The index of the session whose packets or waiting publishes are being handled, if any.
     var reading: Int32? { readingIndex < 0 ? nil : readingIndex }
     private var readingIndex: Int32 = -1
+    /// Like `reading`, but only for packets.
+    var receiving: Int32? { readingIndex == receivingIndex ? reading : nil }
+    private var receivingIndex: Int32 = -1
     /// The deliveries that all connections together should cause in one turn.
     private let turnDeliveries: UInt64
     /// `WorkerMetrics.deliveriesCaused` at the end of the last turn.
@@ -37,8 +40,12 @@ package struct InputScheduler {
         quantum = UInt64(turnDeliveries)
     }
 
-    mutating func beginReading(_ index: Int32) { readingIndex = index }
-    mutating func endReading() { readingIndex = -1 }
+    mutating func beginReading(_ index: Int32) {
+        readingIndex = index
+        receivingIndex = index
+    }
+
+    mutating func endReading() { beginReading(-1) }
     mutating func setReading(_ index: Int32?) { readingIndex = index ?? -1 }
 
     // MARK: Pausing

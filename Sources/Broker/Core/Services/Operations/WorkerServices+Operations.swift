@@ -14,8 +14,11 @@ extension WorkerServices {
         _ write: (inout ByteWriter) -> Void
     ) -> Bool {
         let isBounded = operation.hasTenantWindow
+        let deadline = deadline(of: operation)
         return submit(operation) {
-            client.propose(store, key: key, token: $0, now: now, mayExceedLimits: isBounded, write)
+            client.propose(
+                store, key: key, token: $0, now: now, by: deadline, mayExceedLimits: isBounded,
+                write)
         }
     }
 
