@@ -99,7 +99,8 @@ package struct GroupLeaveCommand: Equatable, Sendable, WireRecord {
 }
 
 /// Durably assigns QoS 2 messages to a member before the member sends them. From then on no other
-/// member gets these messages [MQTT-4.8.2-5], unless their transfer fails; see `InboxMachine+Takes`.
+/// member gets these messages [MQTT-4.8.2-5], unless their transfer fails; see
+/// `InboxMachine+Takes`.
 package struct GroupTakeCommand: Equatable, Sendable {
     package var group: SessionName
     package var member: [UInt8]
@@ -107,7 +108,7 @@ package struct GroupTakeCommand: Equatable, Sendable {
     /// The member gets the messages only through its own queue. This and the next field exist from
     /// `ClusterVersion.settlesTransfers` on.
     package var isTransfer = false
-    /// A member whose session has ended before the messages reached its queue. Its take is replaced.
+    /// A member whose session has ended without getting the messages. Its take is replaced.
     package var formerTaker: [UInt8] = []
 
     var concernsTransfer: Bool { isTransfer || !formerTaker.isEmpty }
