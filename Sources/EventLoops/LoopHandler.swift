@@ -66,6 +66,8 @@ package protocol LoopHandler: AnyObject {
     func connected(_ connection: ConnectionID)
     /// A connection started by `connect` could not be opened. Its id is no longer valid.
     func connectFailed(_ connection: ConnectionID, _ failure: ConnectFailure)
+    /// The connections with these slots are about to get input. It must change nothing.
+    func prefetch(slots: UnsafeBufferPointer<Int32>)
     /// Delivers input and returns the number of bytes consumed. The loop buffers the rest and
     /// delivers it again together with later input. The handler may modify the bytes in place.
     func received(
@@ -112,6 +114,7 @@ extension LoopHandler {
         _ connection: ConnectionID, listener: Int, peer: PeerAddress
     ) -> Bool { true }
     /// Does nothing. The default for handlers that open no connections.
+    package func prefetch(slots: UnsafeBufferPointer<Int32>) {}
     package func connected(_ connection: ConnectionID) {}
     package func connectFailed(_ connection: ConnectionID, _ failure: ConnectFailure) {}
     /// Does nothing. The default for handlers without datagram sockets.

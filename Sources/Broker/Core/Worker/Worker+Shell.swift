@@ -43,6 +43,10 @@ extension Worker {
         services.awaitsAcknowledgements(index)
     }
 
+    package func prefetchSessions(_ cells: UnsafeBufferPointer<Int32>) {
+        services.sessions.prefetch(cells)
+    }
+
     package func commitPendingOutput(_ index: Int32) { services.commitPendingOutput(index) }
     package func takePlatformEvents() -> [PlatformEvent] { services.takePlatformEvents() }
     package func takeEvents() -> [EventRecord] { services.takeEvents() }

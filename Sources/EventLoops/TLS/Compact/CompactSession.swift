@@ -50,6 +50,10 @@ final class CompactSession {
         self.isResumed = isResumed
     }
 
+    func prefetchKeys(forOutput: Bool) {
+        if forOutput { writing.prefetch() } else { reading.prefetch() }
+    }
+
     // MARK: Input
 
     /// The limit of TLS 1.3 on an encrypted record. The supported TLS 1.2 ciphers stay below it.

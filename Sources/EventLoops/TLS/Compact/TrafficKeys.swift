@@ -1,3 +1,4 @@
+import Base
 import COpenSSL
 
 /// The keys and the sequence number of one direction of a TLS connection.
@@ -25,6 +26,9 @@ package struct TrafficKeys: ~Copyable {
 
     var vector: UnsafeMutablePointer<UInt8> { key + 32 }
     private var secret: UnsafeMutablePointer<UInt8> { key + 44 }
+
+    /// Loads the key and the vector into the CPU's cache.
+    func prefetch() { UnsafeRawPointer(key).prefetch(byteCount: secret - key) }
 
     func setSecret(hexadecimal: UnsafePointer<CChar>) {
         OPENSSL_hexstr2buf_ex(secret, Self.secretBytesMax, nil, hexadecimal, 0)

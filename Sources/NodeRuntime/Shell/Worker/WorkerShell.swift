@@ -280,6 +280,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
         return name
     }
 
+    func prefetch(slots: UnsafeBufferPointer<Int32>) { worker.prefetchSessions(slots) }
+
     func received(
         _ connection: ConnectionID, bytes: UnsafeMutableRawBufferPointer
     ) -> Int {

@@ -61,6 +61,15 @@ struct LocalSessionTable: ~Copyable {
         return session.pointee.phase == .closing ? nil : session
     }
 
+    /// Loads what a packet reads of these sessions into the CPU's cache.
+    func prefetch(_ cells: UnsafeBufferPointer<Int32>) {
+        for cell in cells where generations[Int(cell)] != 0 {
+            let session = slab[pointer: cell]
+            UnsafeRawPointer(session).prefetch(byteCount: MemoryLayout<Session>.size)
+            session.pointee.names.prefetch()
+        }
+    }
+
     // MARK: Registry changes
 
     /// Adds the session of a new connection and returns its index, or nil if the table is full.

@@ -1,3 +1,5 @@
+import Base
+
 /// A session's client ID and principal, stored in one exactly sized allocation. Set once, by
 /// CONNECT.
 ///
@@ -46,6 +48,8 @@ struct SessionNames: ~Copyable {
         guard let block, count > 0 else { return UnsafeRawBufferPointer(start: nil, count: 0) }
         return UnsafeRawBufferPointer(start: block + Self.headerBytes + offset, count: count)
     }
+
+    func prefetch() { UnsafeRawPointer(block)?.prefetch(byteCount: Self.headerBytes) }
 
     var clientID: UnsafeRawBufferPointer { part(0, count(at: 0)) }
     var principal: UnsafeRawBufferPointer { part(count(at: 0), count(at: 2)) }
