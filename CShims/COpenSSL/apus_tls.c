@@ -115,6 +115,14 @@ int apus_tls_start_mac(EVP_MAC_CTX *mac, const uint8_t *key, size_t count) {
     return EVP_MAC_CTX_set_params(mac, parameters) == 1;
 }
 
+// Fetched once and kept for the lifetime of the process.
+static EVP_KDF *hkdf, *prf;
+
+static void fetch_functions(void) {
+    hkdf = EVP_KDF_fetch(NULL, "HKDF", NULL);
+    prf = EVP_KDF_fetch(NULL, "TLS1-PRF", NULL);
+}
+
 int apus_tls_derive(
     int version, const char *digest, const void *secret, size_t secret_count, const void *context,
     size_t context_count, void *target, size_t count) {
@@ -129,10 +137,10 @@ int apus_tls_derive(
         is_hkdf ? OSSL_PARAM_construct_int(OSSL_KDF_PARAM_MODE, &mode) : OSSL_PARAM_construct_end(),
         OSSL_PARAM_construct_end(),
     };
-    EVP_KDF *function = EVP_KDF_fetch(NULL, is_hkdf ? "HKDF" : "TLS1-PRF", NULL);
-    EVP_KDF_CTX *state = EVP_KDF_CTX_new(function);
+    static CRYPTO_ONCE once = CRYPTO_ONCE_STATIC_INIT;
+    if (CRYPTO_THREAD_run_once(&once, fetch_functions) != 1) return 0;
+    EVP_KDF_CTX *state = EVP_KDF_CTX_new(is_hkdf ? hkdf : prf);
     int is_derived = state != NULL && EVP_KDF_derive(state, target, count, parameters) == 1;
     EVP_KDF_CTX_free(state);
-    EVP_KDF_free(function);
     return is_derived;
 }

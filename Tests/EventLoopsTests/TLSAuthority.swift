@@ -29,6 +29,15 @@ final class TLSAuthority: Sendable {
             crlnumber = crlnumber
             default_md = sha256
             default_crl_days = 30
+            new_certs_dir = .
+            serial = serial
+            unique_subject = no
+            policy = any
+            x509_extensions = v3_leaf
+            [any]
+            commonName = supplied
+            [v3_leaf]
+            basicConstraints = CA:FALSE
             """, to: "openssl.cnf")
         try directory.write("", to: "index.txt")
         try directory.write("01\n", to: "crlnumber")

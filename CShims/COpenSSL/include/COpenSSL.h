@@ -11,6 +11,7 @@
 #include <openssl/kdf.h>
 #include <openssl/hmac.h>
 #include <openssl/param_build.h>
+#include <openssl/provider.h>
 #include "apus_tls.h"
 
 static const int apus_public_key_selection = EVP_PKEY_PUBLIC_KEY;

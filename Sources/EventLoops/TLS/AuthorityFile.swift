@@ -43,6 +43,16 @@ final class AuthorityFile {
         X509_STORE_free(store)
     }
 
+    /// The position of this very certificate in the file.
+    func index(of certificate: OpaquePointer) -> Int? {
+        bySubject[X509_subject_name_hash(certificate)]?.first {
+            X509_cmp(certificates[$0], certificate) == 0
+        }
+    }
+
+    /// Whether any two certificates have one subject, as those of a renewed CA do.
+    var hasNamesakes: Bool { bySubject.count < certificates.count }
+
     /// `hash` is from `X509_subject_name_hash`.
     func entries(withSubjectHash hash: UInt) -> [Entry] {
         bySubject[hash, default: []].map { entries[$0] }

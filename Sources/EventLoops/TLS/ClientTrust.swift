@@ -4,12 +4,12 @@ import COpenSSL
 /// Decides which client certificates a listener accepts: its CAs and their revocation lists (CRLs).
 ///
 /// OpenSSL builds the chain and verifies its signatures. The dates and `RevocationIndex` then judge
-/// that chain. `verify` is the one rule for a handshake, for the resumption of a session, and for
-/// an open connection after a reload.
+/// that chain. `verify` is the one rule for a handshake, and for an open connection after a reload.
+/// A resumed session relies on the `TicketDecision` of its full handshake.
 ///
 /// Shared by all loops. Only the CRLs change: see `succeed`.
 final class ClientTrust {
-    /// Identifies the contents of the CA and CRL files.
+    /// Identifies the contents of the CA and CRL files, and the format of tickets.
     let digest: [UInt8]
     let authorities: AuthorityFile
     let review: RevocationReview
@@ -17,8 +17,9 @@ final class ClientTrust {
     private let isRequired: Bool
     /// The `authorities` that are not self-signed.
     private let intermediates: [OpaquePointer]
-    /// The listener's latest CRLs.
-    private var revocations: Guarded<RevocationIndex>
+    private let dates: TrustDates
+    /// The listener's latest CRLs, and the `digest` of the object that has loaded them.
+    private var revocations: Guarded<(index: RevocationIndex, digest: [UInt8])>
 
     /// The maximum size of the CA names in a certificate request. TLS allows 64 KiB, but small
     /// clients cannot read a handshake message that exceeds one record of 16 KiB.
@@ -36,7 +37,8 @@ final class ClientTrust {
         defer { ERR_clear_error() }
         let file = try TLSFile(path, remedy: "specify a PEM file with the clients' CAs")
         let authorities = try AuthorityFile(file)
-        var digest = Digest.sha256(Array(options.clientCertificates.rawValue.utf8) + file.bytes)
+        let mode = Array(options.clientCertificates.rawValue.utf8)
+        var digest = Digest.sha256([TicketDecision.format] + mode + file.bytes)
         var lists: [RevocationList] = []
         for path in options.revocationLists {
             let file = try TLSFile(path, remedy: "specify a PEM CRL issued by the clients' CA")
@@ -45,7 +47,8 @@ final class ClientTrust {
         }
         let index = RevocationIndex(lists, authorities)
         review = try RevocationReview(index, authorities)
-        revocations = Guarded(index)
+        revocations = Guarded((index, digest))
+        dates = TrustDates(authorities.certificates, lists)
         self.authorities = authorities
         self.digest = digest
         isRequired = options.clientCertificates == .required
@@ -57,7 +60,7 @@ final class ClientTrust {
     /// has to free them. Call it before any loop uses this object.
     func succeed(_ former: ClientTrust) {
         let (fresh, outdated) = (revocations.withLock { $0 }, former.revocations.withLock { $0 })
-        fresh.prepare(after: outdated)
+        fresh.index.prepare(after: outdated.index)
         revocations = former.revocations
         // Freeing a large list takes milliseconds, so it must not happen under the lock.
         withExtendedLifetime(outdated) { revocations.withLock { $0 = fresh } }
@@ -91,32 +94,43 @@ final class ClientTrust {
             { verification, argument in
                 guard let verification, let argument else { return 0 }
                 let trust = Unmanaged<ClientTrust>.fromOpaque(argument).takeUnretainedValue()
+                // Read first, so that a date that passes during the verification ends the ticket.
+                let now = TrustDates.now
                 let verdict = trust.verify(verification, checksTime: true)
-                if verdict == .accepted { return trust.prepareResumption(verification) ? 1 : 0 }
+                if verdict == .accepted { return trust.saveDecision(verification, now) ? 1 : 0 }
                 RefusedCertificate.record(verification, hasTrustedChain: verdict == .invalid)
                 return 0
             }, Unmanaged.passUnretained(self).toOpaque())
     }
 
-    /// Saves in the session of a verified handshake what `mayResume` needs. Returns false if memory
-    /// runs out.
-    private func prepareResumption(_ verification: OpaquePointer) -> Bool {
+    /// Saves the `TicketDecision` of a verified handshake. Returns false if memory runs out.
+    private func saveDecision(_ verification: OpaquePointer, _ now: UInt32) -> Bool {
         let chain = OpenSSLStack.elements(of: X509_STORE_CTX_get0_chain(verification))
-        let unlisted = chain.dropFirst().dropLast().filter { certificate in
-            !authorities.certificates.contains { X509_cmp($0, certificate) == 0 }
-        }
-        let sent = SentAuthorities(
-            OpenSSLStack.elements(of: X509_STORE_CTX_get0_untrusted(verification)),
-            among: intermediates)
-        let index = SSL_get_ex_data_X509_STORE_CTX_idx()
-        guard let connection = OpaquePointer(X509_STORE_CTX_get_ex_data(verification, index)),
-            let chainBytes = IntermediateChain.store(unlisted, sent, in: connection)
+        let sent = OpenSSLStack.elements(of: X509_STORE_CTX_get0_untrusted(verification))
+        let issuers = Self.issuers(in: chain).map { ($0, index: authorities.index(of: $0)) }
+        let unlisted = issuers.filter { $0.index == nil }.map(\.0)
+        let slot = SSL_get_ex_data_X509_STORE_CTX_idx()
+        guard let connection = OpaquePointer(X509_STORE_CTX_get_ex_data(verification, slot)),
+            let kept = IntermediateChain.encode(
+                unlisted, SentAuthorities(sent, among: intermediates))
         else { return false }
-        TicketSize.limit(connection, certificateBytes: Int(i2d_X509(chain.first, nil)) + chainBytes)
+        // After a reload, other CRLs have decided than those to which `digest` binds the ticket.
+        let hasOwnLists = revocations.withLock { $0.digest } == digest
+        let decision = TicketDecision(
+            period: hasOwnLists ? dates.period(around: now, chain: chain, sent: sent) : 0..<0,
+            authorities: issuers.map { $0.index.map { UInt32($0) } ?? TicketDecision.unlisted },
+            chain: kept)
+        guard let size = decision.store(in: SSL_get_session(connection)) else { return false }
+        TicketSize.limit(connection, certificateBytes: Int(i2d_X509(chain.first, nil)) + size)
         return true
     }
 
-    /// The CAs that a client has sent, and that `prepareResumption` has left out of its session.
+    /// The CAs of a verified chain. A self-signed certificate in the CA file is its own CA.
+    private static func issuers(in chain: [OpaquePointer]) -> ArraySlice<OpaquePointer> {
+        chain.dropFirst(chain.count > 1 ? 1 : 0)
+    }
+
+    /// The CAs that a client has sent, and that `saveDecision` has left out of its session.
     func omitted(from chain: IntermediateChain) -> [OpaquePointer] {
         chain.sent?.select(from: intermediates) ?? intermediates
     }
@@ -132,19 +146,18 @@ final class ClientTrust {
 
     // MARK: Verifying
 
-    /// Whether a saved session's certificate is still valid. OpenSSL does not check that.
+    /// Whether the decision about a saved session's certificate still holds. OpenSSL then checks
+    /// that it was made under the same `digest`.
     func mayResume(_ session: OpaquePointer?) -> Bool {
-        guard let peer = SSL_SESSION_get0_peer(session) else { return true }
-        return refusal(of: peer, IntermediateChain(session: session), checksTime: true) == nil
+        guard SSL_SESSION_get0_peer(session) != nil else { return true }
+        return TicketDecision(session: session)?.period.contains(TrustDates.now) ?? false
     }
 
-    /// Verifies a certificate from an earlier handshake again. Returns the reason if it is now
-    /// rejected, or nil if it is accepted.
-    func refusal(
-        of certificate: OpaquePointer, _ chain: IntermediateChain, checksTime: Bool
-    ) -> String? {
+    /// Verifies a certificate from an earlier handshake again, whatever the dates. Returns the
+    /// reason if it is now rejected, or nil if it is accepted.
+    func refusal(of certificate: OpaquePointer, _ chain: IntermediateChain) -> String? {
         let outcome = withVerification(of: certificate, chain) { verification -> Int32? in
-            verify(verification, checksTime: checksTime) == .accepted
+            verify(verification, checksTime: false) == .accepted
                 ? nil : X509_STORE_CTX_get_error(verification)
         }
         guard let outcome else { return "out of memory" }
@@ -153,21 +166,23 @@ final class ClientTrust {
             ?? "not verified"
     }
 
-    /// All fingerprints of each CA in the verified chain of a connection, nearest first. A resumed
-    /// session has no such chain, so it is built again.
+    /// All fingerprints of each CA in the verified chain of a connection, nearest first.
     func authorities(of connection: OpaquePointer) -> [[UInt8]] {
-        func fingerprints(_ stack: OpaquePointer?) -> [[UInt8]] {
-            let chain = OpenSSLStack.elements(of: stack)
-            // A self-signed certificate in the CA file is its own CA.
-            return chain.dropFirst(chain.count > 1 ? 1 : 0).flatMap(authorities.fingerprints)
-        }
-        guard let own = SSL_get0_peer_certificate(connection) else { return [] }
         guard SSL_session_reused(connection) == 1 else {
-            return fingerprints(SSL_get0_verified_chain(connection))
+            let chain = OpenSSLStack.elements(of: SSL_get0_verified_chain(connection))
+            return Self.issuers(in: chain).flatMap(authorities.fingerprints)
         }
-        return withVerification(of: own, IntermediateChain(connection: connection)) {
-            Self.buildChain($0) ? fingerprints(X509_STORE_CTX_get0_chain($0)) : []
-        } ?? []
+        guard let decision = TicketDecision(session: SSL_get_session(connection)) else { return [] }
+        let kept = decision.chain.withUnsafeBytes { IntermediateChain(encoded: $0) }
+        defer { withExtendedLifetime(kept) {} }
+        var unlisted = OpenSSLStack.elements(of: kept.stack)[...]
+        let listed = authorities.certificates
+        let issuers = decision.authorities.compactMap {
+            $0 < listed.count ? listed[Int($0)] : unlisted.popFirst()
+        }
+        // A part of the chain could select the tenant of another CA.
+        guard issuers.count == decision.authorities.count else { return [] }
+        return issuers.flatMap(authorities.fingerprints)
     }
 
     /// Calls `body` with a verification that has not run yet. Returns nil if memory runs out.
@@ -198,7 +213,7 @@ final class ClientTrust {
         guard Self.buildChain(verification) else { return .untrusted }
         let chain = OpenSSLStack.elements(of: X509_STORE_CTX_get0_chain(verification))
         let dateError = checksTime ? chain.compactMap(Self.dateError).first : nil
-        let index = revocations.withLock { $0 }
+        let index = revocations.withLock { $0.index }
         guard let error = dateError ?? index.error(of: chain, checksTime: checksTime) else {
             return .accepted
         }

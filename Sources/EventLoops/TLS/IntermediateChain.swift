@@ -3,29 +3,15 @@ import COpenSSL
 /// The CA certificates between a client's certificate and its trust anchor.
 ///
 /// A session ticket holds only the client's own certificate, and a resuming client sends no
-/// certificates. The chain is therefore stored in the ticket's application data, as concatenated
-/// DER certificates, without those that the listener's CA file has. One byte of
-/// `SentAuthorities` may follow, which earlier releases ignore. Bounded by
-/// `TLSServerOptions.chainDepthMax`. An instance is used within one call on one loop.
+/// certificates. The chain is therefore part of its `TicketDecision`, as concatenated DER
+/// certificates, without those that the listener's CA file has. One byte of `SentAuthorities` may
+/// follow. Bounded by `TLSServerOptions.chainDepthMax`. An instance is used within one call on one
+/// loop.
 final class IntermediateChain {
     /// OpenSSL's stack of the certificates; it holds one reference to each.
     let stack: OpaquePointer?
     /// Nil if the client may have sent every intermediate CA of the listener.
     private(set) var sent: SentAuthorities?
-
-    /// The chain of an established connection, resumed or not.
-    convenience init(connection: OpaquePointer) {
-        self.init(session: SSL_get_session(connection))
-        include(OpenSSLStack.elements(of: SSL_get_peer_cert_chain(connection)))
-    }
-
-    /// Reads the chain that `store` saved in a session.
-    convenience init(session: OpaquePointer?) {
-        var data: UnsafeMutableRawPointer?
-        var count = 0
-        if let session { SSL_SESSION_get0_ticket_appdata(session, &data, &count) }
-        self.init(encoded: UnsafeRawBufferPointer(start: data, count: count))
-    }
 
     init(encoded: UnsafeRawBufferPointer) {
         stack = OPENSSL_sk_new_null()
@@ -58,18 +44,14 @@ final class IntermediateChain {
         if OPENSSL_sk_push(stack, UnsafeRawPointer(certificate)) <= 0 { X509_free(certificate) }
     }
 
-    /// Saves certificates in the connection's session. Returns their size, or nil if memory runs
-    /// out.
-    static func store(
-        _ chain: [OpaquePointer], _ sent: SentAuthorities?, in connection: OpaquePointer
-    ) -> Int? {
+    /// Returns nil if memory runs out.
+    static func encode(_ chain: [OpaquePointer], _ sent: SentAuthorities?) -> [UInt8]? {
         var bytes: [UInt8] = []
         for certificate in chain {
             guard let der = PeerCertificate.der(of: certificate) else { return nil }
             bytes += der
         }
         if let sent { bytes.append(sent.bits) }
-        let session = SSL_get_session(connection)
-        return SSL_SESSION_set1_ticket_appdata(session, bytes, bytes.count) == 1 ? bytes.count : nil
+        return bytes
     }
 }

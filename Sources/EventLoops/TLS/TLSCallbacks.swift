@@ -2,6 +2,12 @@ import COpenSSL
 
 /// The callbacks that OpenSSL invokes during a handshake. They all run on the connection's loop,
 /// inside a call to `TLSEngine`.
+///
+/// OpenSSL decodes a ticket's session between two callbacks, which spare it the client's key:
+/// ```
+///   writing:  beginTicket -> copies the session -> ticketKey
+///   reading:  ticketKey   -> decrypts, decodes  -> acceptTicket
+/// ```
 enum TLSCallbacks {
     /// The ex_data index under which an SSL_CTX stores the address of its `TLSContext`.
     static let contextIndex: Int32 = CRYPTO_get_ex_new_index(
@@ -98,6 +104,12 @@ enum TLSCallbacks {
                 return nil
             }
 
+    static let beginTicket: @convention(c) (OpaquePointer?, UnsafeMutableRawPointer?) -> Int32 = {
+        _, _ in
+        TicketDecoding.begin()
+        return 1
+    }
+
     /// Decides whether a decrypted ticket may resume its session. Ignoring a ticket results in a
     /// full handshake.
     static let acceptTicket:
@@ -105,6 +117,7 @@ enum TLSCallbacks {
             OpaquePointer?, OpaquePointer?, UnsafePointer<UInt8>?, Int, Int32,
             UnsafeMutableRawPointer?
         ) -> Int32 = { connection, session, _, _, status, argument in
+            TicketDecoding.end()
             guard status == SSL_TICKET_SUCCESS || status == SSL_TICKET_SUCCESS_RENEW else {
                 return SSL_TICKET_RETURN_IGNORE_RENEW
             }
@@ -123,6 +136,8 @@ enum TLSCallbacks {
             OpaquePointer?, UnsafeMutablePointer<UInt8>?, UnsafeMutablePointer<UInt8>?,
             OpaquePointer?, OpaquePointer?, Int32
         ) -> Int32 = { session, name, vector, cipher, mac, seals in
+            TicketDecoding.end()
+            defer { if seals != 1 { TicketDecoding.begin() } }
             if seals == 1, TicketSize.isWithheld(session) { return 0 }
             guard let keys = context(of: session)?.ticketKeys, let name, let vector, let cipher,
                 let mac

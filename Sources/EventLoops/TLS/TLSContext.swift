@@ -163,7 +163,8 @@ package final class TLSContext: @unchecked Sendable {
         for context in contexts {
             apus_tls_on_server_name(context, TLSCallbacks.serverName, me)
             apus_tls_on_ticket_key(context, TLSCallbacks.ticketKey)
-            SSL_CTX_set_session_ticket_cb(context, nil, TLSCallbacks.acceptTicket, me)
+            SSL_CTX_set_session_ticket_cb(
+                context, TLSCallbacks.beginTicket, TLSCallbacks.acceptTicket, me)
             TLSSessionCache.install(in: context)
             SSL_CTX_set_ex_data(context, TLSCallbacks.contextIndex, me)
             if isCompact { SSL_CTX_set_keylog_callback(context, TakeoverProof.recordSecret) }

@@ -320,6 +320,8 @@ package final class TLSEngine {
         session.pointee.handshakeBytes &+= UInt32(clamping: allowed)
         pipe.pointee.in_count -= received - allowed
         let result = SSL_do_handshake(session.pointee.ssl)
+        // After a fatal error, OpenSSL omits the ticket callback that does this.
+        if result != 1 { TicketDecoding.end() }
         pipe.pointee.in_count += received - allowed
         guard result == 1 || allowed == received else {
             return fail(slot, "handshake exceeds \(limits.handshakeBytesMax) bytes")
@@ -580,7 +582,7 @@ package final class TLSEngine {
     }
 
     /// See `ClientTrust.authorities`. Call this before the session becomes compact.
-    func peerAuthorities(_ slot: Int32) -> [[UInt8]] {
+    package func peerAuthorities(_ slot: Int32) -> [[UInt8]] {
         let session = sessions[pointer: slot].pointee
         return session.ssl.flatMap {
             session.context.takeUnretainedValue().trust?.authorities(of: $0)
@@ -607,23 +609,21 @@ package final class TLSEngine {
             session.compact?.takeUnretainedValue().isResumed
             ?? (session.ssl.map { SSL_session_reused($0) } == 1)
         func check(_ certificate: OpaquePointer, _ chain: IntermediateChain) -> Recheck {
-            var refusal = trust.refusal(of: certificate, chain, checksTime: false)
+            var refusal = trust.refusal(of: certificate, chain)
             if refusal != nil, isResumed, let former = session.context.takeUnretainedValue().trust {
                 // They can complete the chain, but only the current CAs are trusted.
                 chain.include(former.omitted(from: chain))
-                refusal = trust.refusal(of: certificate, chain, checksTime: false)
+                refusal = trust.refusal(of: certificate, chain)
             }
             return refusal.map { .refused("certificate refused after a reload: " + $0) }
                 ?? .accepted
         }
-        if let kept = session.compact?.takeUnretainedValue().certificates, !kept.isEmpty {
-            return kept.withParsed(check)
-                ?? .refused("cannot verify the certificate: out of memory")
-        }
-        guard let ssl = session.ssl, let certificate = SSL_get0_peer_certificate(ssl) else {
-            return .notNeeded
-        }
-        return check(certificate, IntermediateChain(connection: ssl))
+        // The certificate of a resumed session may lack its key, so it is always parsed again.
+        let kept =
+            session.compact?.takeUnretainedValue().certificates
+            ?? session.ssl.flatMap(EncodedCertificates.init)
+        guard session.phase != .silent, kept?.isEmpty != true else { return .notNeeded }
+        return kept?.withParsed(check) ?? .refused("cannot verify the certificate: out of memory")
     }
 
     /// Returns a ticket with which a client can resume its session with the same server. Call this

@@ -66,6 +66,8 @@ final class TLSIdentity {
         }
     }
 
+    var hasChain: Bool { certificates.count > 1 }
+
     /// RSA, EC and so on. A context holds one certificate of each type.
     var keyType: Int32 { EVP_PKEY_get_base_id(key) }
 

@@ -27,16 +27,32 @@ struct TLSLoader {
         warnings = identities.flatMap(\.warnings) + (trust?.review.warnings ?? [])
         expiries = identities.compactMap(\.expiry) + (trust?.review.expiries ?? [])
         for group in group(identities) {
-            let context = try make(TLS_server_method(), options.minimumVersion)
-            try setCiphers(context, options)
+            let context = try make(
+                TLS_server_method(), options.minimumVersion, library: TicketDecoding.listenerLibrary)
+            try TLSCiphers.install(options, in: context)
             try TLSGroups.install(options.groups, in: context)
-            for index in group { try identities[index].install(in: context) }
             trust?.install(in: context)
+            try install(group.map { identities[$0] }, in: context)
             setLimits(context, options)
             // A session is resumed only under the CAs and CRLs that it was verified against.
             SSL_CTX_set_session_id_context(context, trust?.digest ?? Digest.sha256([UInt8]()), 32)
         }
         return contexts
+    }
+
+    /// OpenSSL completes a certificate without a chain from the clients' CAs, and verifies the
+    /// result, in every handshake. This does it once, unless a CA has several certificates, of
+    /// which the date selects one.
+    private func install(_ identities: [TLSIdentity], in context: OpaquePointer) throws(TLSError) {
+        let isFixed = trust?.authorities.hasNamesakes != true
+        if isFixed { apus_tls_set_mode(context, Int(SSL_MODE_NO_AUTO_CHAIN)) }
+        for identity in identities {
+            try identity.install(in: context)
+            guard isFixed, !identity.hasChain else { continue }
+            let flags = SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR | SSL_BUILD_CHAIN_FLAG_CLEAR_ERROR
+            SSL_CTX_ctrl(context, SSL_CTRL_BUILD_CERT_CHAIN, Int(flags), nil)
+            ERR_clear_error()
+        }
     }
 
     /// Assigns to each name the first certificate of every key type that lists the name, and adds
@@ -61,9 +77,9 @@ struct TLSLoader {
     }
 
     private mutating func make(
-        _ method: OpaquePointer?, _ minimum: TLSVersion
+        _ method: OpaquePointer?, _ minimum: TLSVersion, library: OpaquePointer? = nil
     ) throws(TLSError) -> OpaquePointer {
-        guard let context = SSL_CTX_new(method) else {
+        guard let context = SSL_CTX_new_ex(library, nil, method) else {
             throw Self.failure("cannot create a TLS context", "check openssl.cnf")
         }
         contexts.append(context)
@@ -90,19 +106,6 @@ struct TLSLoader {
         switch version {
         case .v1_2: TLS1_2_VERSION
         case .v1_3: TLS1_3_VERSION
-        }
-    }
-
-    private func setCiphers(
-        _ context: OpaquePointer, _ options: TLSServerOptions
-    ) throws(TLSError) {
-        if let ciphers = options.ciphers, SSL_CTX_set_cipher_list(context, ciphers) != 1 {
-            throw Self.failure(
-                "no known cipher in \"\(ciphers)\"", "see `openssl ciphers -v`")
-        }
-        if let suites = options.cipherSuites, SSL_CTX_set_ciphersuites(context, suites) != 1 {
-            throw Self.failure(
-                "unknown cipher suite in \"\(suites)\"", "see `openssl ciphers -v -tls1_3`")
         }
     }
 

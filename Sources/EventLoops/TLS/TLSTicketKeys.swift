@@ -11,6 +11,14 @@ import COpenSSL
 /// The secrets are random, so tickets are lost when all nodes stop. A secret derived from the
 /// cluster key would let a leaked key decrypt every past ticket.
 package final class TLSTicketKeys: Sendable {
+    /// The keys that one secret yields for one listener.
+    struct Derived {
+        let cipher: [UInt8]
+        let mac: [UInt8]
+    }
+
+    nonisolated(unsafe) private static let algorithm = EVP_CIPHER_fetch(nil, "AES-256-CBC", nil)
+
     private let secrets: TLSTicketSecrets
     private let listener: [UInt8]
 
@@ -36,12 +44,11 @@ package final class TLSTicketKeys: Sendable {
             _ = nameBytes.update(fromContentsOf: secret.name)
             guard RAND_bytes(vector, 16) == 1 else { return -1 }
         }
-        let cipherKey = derive("cipher", from: secret)
-        let macKey = derive("mac", from: secret)
-        guard
-            EVP_CipherInit_ex(cipher, EVP_aes_256_cbc(), nil, cipherKey, vector, seals ? 1 : 0)
-                == 1,
-            apus_tls_start_mac(mac, macKey, macKey.count) == 1
+        let keys = secret.keys(of: listener) {
+            Derived(cipher: derive("cipher", from: secret), mac: derive("mac", from: secret))
+        }
+        guard EVP_CipherInit_ex(cipher, Self.algorithm, nil, keys.cipher, vector, seals ? 1 : 0) == 1,
+            apus_tls_start_mac(mac, keys.mac, keys.mac.count) == 1
         else { return -1 }
         return isCurrent ? 1 : 2
     }
@@ -62,6 +69,8 @@ package final class TLSTicketKeys: Sendable {
     /// Returns a copy of a saved session, which the caller must free.
     func session(id: UnsafeBufferPointer<UInt8>) -> OpaquePointer? {
         guard let bytes = secrets.session(key(id)) else { return nil }
+        TicketDecoding.begin()
+        defer { TicketDecoding.end() }
         return bytes.withUnsafeBufferPointer { buffer in
             var cursor = buffer.baseAddress
             return d2i_SSL_SESSION(nil, &cursor, buffer.count)

@@ -28,6 +28,18 @@ package final class TLSTicketSecrets: Sendable {
         var name = SecureRandom.bytes(nameByteCount)
         var bytes = SecureRandom.bytes(byteCount)
         let expiry: Instant
+        /// By the listener's name. They are kept here so that they are discarded with the secret.
+        let derived = Guarded<[[UInt8]: TLSTicketKeys.Derived]>([:])
+
+        /// Calls `derive` only for a listener's first ticket.
+        func keys(
+            of listener: [UInt8], derive: () -> TLSTicketKeys.Derived
+        ) -> TLSTicketKeys.Derived {
+            if let known = derived.withLock({ $0[listener] }) { return known }
+            let keys = derive()
+            derived.withLock { $0[listener] = keys }
+            return keys
+        }
     }
 
     private struct State {

@@ -2,7 +2,7 @@ import COpenSSL
 
 /// Keeps session tickets small enough for embedded TLS libraries.
 ///
-/// A ticket holds the client's certificate and its `IntermediateChain`. A client whose ticket would
+/// A ticket holds the client's certificate and its `TicketDecision`. A client whose ticket would
 /// be too large gets none, and makes a full handshake at every connection.
 enum TicketSize {
     /// The largest NewSessionTicket message. wolfSSL cannot resume with a larger ticket.

@@ -1,10 +1,14 @@
 """TLS under load and across nodes: the queue of handshakes, key exchange groups and session tickets."""
 
 import concurrent.futures
+import itertools
+import os
+import re
 import secrets
 import ssl
 import subprocess
 import unittest
+import unittest.mock
 
 import certificates
 import harness
@@ -148,3 +152,54 @@ class ChainTests(unittest.TestCase):
             "tls", self.leaf, intermediates=self.stranger.chain, trustedForwarders="192.0.2.0/24"))
         for text in ("other.crt: has no issuer of", "trustedForwarders: has no effect"):
             self.assertIn(text, node.log)
+
+
+class AlgorithmTests(unittest.TestCase):
+    """The node and its clients read a configuration of OpenSSL that the test writes, and not the system's."""
+
+    KEYS = {"rsa": "rsa:2048", "pss": "rsa-pss", "ed25519": "ed25519", "ed448": "ed448"} | {
+        f"p{bits}": f"ec -pkeyopt ec_paramgen_curve:P-{bits}" for bits in (256, 384, 521)}
+
+    def setUp(self):
+        self.cluster = self.enterContext(harness.Cluster())
+
+    def start(self, options, settings=""):
+        text = "openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n[c]\nMinProtocol = TLSv1.2\n" + settings
+        self.enterContext(unittest.mock.patch.dict(os.environ, OPENSSL_CONF=str(self.cluster.write("own.cnf", text))))
+        [node] = self.cluster.start(1, options)
+        return node
+
+    def agreement(self, node, listener, *more):
+        """Connects, and returns the client's summary, such as `New, TLSv1.3, Cipher is …`."""
+        done = subprocess.run(["openssl", "s_client", "-connect", node.listeners[listener], "-ign_eof", *more],
+                              input=b"\x10\x0d\0\4MQTT\4\2\0\0\0\1c\xe0\0", capture_output=True, timeout=30)
+        self.assertIn(b"\x20\2\0\0", done.stdout, done.stderr)
+        return re.search(rb"^(New|Reused), .*", done.stdout, re.MULTILINE)[0].decode()
+
+    def test_every_kind_of_key_connects_and_resumes(self):
+        files, options = {}, {}
+        for name, key in self.KEYS.items():
+            path = self.cluster.directory / name
+            own = files[name] = harness.Certificate(path.with_suffix(".crt"), path.with_suffix(".key"))
+            subprocess.run(["openssl", "req", "-x509", "-nodes", "-subj", "/CN=localhost", "-newkey", *key.split(),
+                            "-out", own.chain, "-keyout", own.key], check=True, capture_output=True)
+            options |= certificates.listener(name, own, clientCertificate="required", authorities=own.chain)
+        node, ticket = self.start(options), self.cluster.directory / "ticket"
+        for (name, own), version in itertools.product(files.items(), ("-tls1_2", "-tls1_3")):
+            first = self.agreement(node, name, version, "-cert", own.chain, "-key", own.key, "-sess_out", ticket)
+            self.assertEqual(self.agreement(node, name, version, "-sess_in", ticket), first.replace("New", "Reused"))
+
+    def ciphers(self, node, listener):
+        return [self.agreement(node, listener, version).split()[-1] for version in ("-tls1_2", "-tls1_3")]
+
+    def test_aes_128_is_preferred_unless_the_operator_has_chosen_an_order(self):
+        server = certificates.issue(self.cluster, "server", "/CN=localhost")
+        small = ["ECDHE-ECDSA-AES128-GCM-SHA256", "TLS_AES_128_GCM_SHA256"]
+        large = ["ECDHE-ECDSA-AES256-GCM-SHA384", "TLS_AES_256_GCM_SHA384"]
+        ciphers, suites = zip(large, small, strict=True)
+        options = certificates.listener("tls", server)
+        node = self.start(
+            options | certificates.listener("own", server, ciphers=list(ciphers), cipherSuites=list(suites)))
+        self.assertEqual((self.ciphers(node, "tls"), self.ciphers(node, "own")), (small, large))
+        node = self.start(options, f"CipherString = {':'.join(ciphers)}\nCiphersuites = {':'.join(suites)}\n")
+        self.assertEqual(self.ciphers(node, "tls"), large)

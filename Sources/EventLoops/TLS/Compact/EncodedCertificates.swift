@@ -11,14 +11,14 @@ struct EncodedCertificates {
     /// Returns nil if memory runs out.
     init?(of ssl: OpaquePointer) {
         guard let own = SSL_get0_peer_certificate(ssl) else { return }
-        let chain = IntermediateChain(connection: ssl)
-        defer { withExtendedLifetime(chain) {} }
         var parts: [[UInt8]] = []
-        for certificate in [own] + OpenSSLStack.elements(of: chain.stack) {
+        for certificate in [own] + OpenSSLStack.elements(of: SSL_get_peer_cert_chain(ssl)) {
             guard let der = PeerCertificate.der(of: certificate) else { return nil }
             if !parts.contains(der) { parts.append(der) }
         }
-        if let sent = chain.sent, SSL_session_reused(ssl) == 1 { parts.append([sent.bits]) }
+        if SSL_session_reused(ssl) == 1 {
+            parts.append(TicketDecision(session: SSL_get_session(ssl))?.chain ?? [])
+        }
         bytes.reserveCapacity(parts.reduce(0) { $0 + $1.count })
         for part in parts { bytes += part }
     }

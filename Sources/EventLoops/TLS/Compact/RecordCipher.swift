@@ -10,6 +10,11 @@ package final class RecordCipher {
         var content: UnsafeRawBufferPointer
     }
 
+    /// Fetched once, because each connection that closes makes its loop create a context again.
+    nonisolated(unsafe) private static let algorithms = RecordSuite.Cipher.allCases.map {
+        EVP_CIPHER_fetch(nil, $0.name, nil)
+    }
+
     private var contexts = [OpaquePointer?](
         repeating: nil, count: RecordSuite.Cipher.allCases.count)
     /// The nonce (12 bytes), followed by the additional data (at most 13).
@@ -112,8 +117,7 @@ package final class RecordCipher {
 
     private func makeContext(_ cipher: RecordSuite.Cipher) -> OpaquePointer? {
         guard let context = EVP_CIPHER_CTX_new() else { return nil }
-        let algorithm = EVP_CIPHER_fetch(nil, cipher.name, nil)
-        defer { EVP_CIPHER_free(algorithm) }
+        let algorithm = Self.algorithms[cipher.rawValue]
         guard EVP_CipherInit_ex2(context, algorithm, nil, nil, 1, nil) == 1 else {
             EVP_CIPHER_CTX_free(context)
             return nil

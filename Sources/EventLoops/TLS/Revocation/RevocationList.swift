@@ -150,17 +150,18 @@ final class RevocationList: @unchecked Sendable {
 
     /// Whether this list is in force, and says all that the older list `other` was to say.
     func supersedes(_ other: RevocationList) -> Bool {
-        let (own, theirs) = (X509_CRL_get0_lastUpdate(list), X509_CRL_get0_lastUpdate(other.list))
+        let (own, theirs) = (lastUpdate, other.lastUpdate)
         return scope == other.scope && (!isDelta || other.isDelta)
             && (follows(other) || ASN1_TIME_compare(own, theirs) > 0 && !other.follows(self))
             && dateError != X509_V_ERR_CRL_NOT_YET_VALID
     }
 
+    var lastUpdate: UnsafePointer<ASN1_TIME>? { X509_CRL_get0_lastUpdate(list) }
     var nextUpdate: UnsafePointer<ASN1_TIME>? { X509_CRL_get0_nextUpdate(list) }
 
     /// OpenSSL's error code if the list is not current.
     var dateError: Int32? {
-        if X509_cmp_current_time(X509_CRL_get0_lastUpdate(list)) >= 0 {
+        if X509_cmp_current_time(lastUpdate) >= 0 {
             return X509_V_ERR_CRL_NOT_YET_VALID
         }
         guard let nextUpdate, X509_cmp_current_time(nextUpdate) <= 0 else { return nil }
