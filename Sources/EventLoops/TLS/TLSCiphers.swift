@@ -41,7 +41,8 @@ enum TLSCiphers {
         guard SSL_set_ciphersuites(probe, suites) == 1, SSL_set_cipher_list(probe, ciphers) == 1
         else { return (nil, nil) }
         let builtIn = lists(of: probe)
-        let ordered = [preferredSuite] + suites.split(separator: ":").filter { $0 != preferredSuite }
+        let ordered =
+            [preferredSuite] + suites.split(separator: ":").filter { $0 != preferredSuite }
         return (
             configured.ciphers == builtIn.ciphers ? preferredCiphers + ":" + ciphers : nil,
             configured.suites == builtIn.suites ? ordered.joined(separator: ":") : nil

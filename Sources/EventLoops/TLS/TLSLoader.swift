@@ -28,7 +28,8 @@ struct TLSLoader {
         expiries = identities.compactMap(\.expiry) + (trust?.review.expiries ?? [])
         for group in group(identities) {
             let context = try make(
-                TLS_server_method(), options.minimumVersion, library: TicketDecoding.listenerLibrary)
+                TLS_server_method(), options.minimumVersion, library: TicketDecoding.listenerLibrary
+            )
             try TLSCiphers.install(options, in: context)
             try TLSGroups.install(options.groups, in: context)
             trust?.install(in: context)

@@ -47,7 +47,8 @@ package final class TLSTicketKeys: Sendable {
         let keys = secret.keys(of: listener) {
             Derived(cipher: derive("cipher", from: secret), mac: derive("mac", from: secret))
         }
-        guard EVP_CipherInit_ex(cipher, Self.algorithm, nil, keys.cipher, vector, seals ? 1 : 0) == 1,
+        guard
+            EVP_CipherInit_ex(cipher, Self.algorithm, nil, keys.cipher, vector, seals ? 1 : 0) == 1,
             apus_tls_start_mac(mac, keys.mac, keys.mac.count) == 1
         else { return -1 }
         return isCurrent ? 1 : 2

@@ -23,7 +23,8 @@ enum TicketDecoding {
 
     private static var hasOnlyDefaultProvider: Bool {
         OSSL_PROVIDER_do_all(
-            nil, { provider, _ in strcmp(OSSL_PROVIDER_get0_name(provider), "default") == 0 ? 1 : 0 },
+            nil,
+            { provider, _ in strcmp(OSSL_PROVIDER_get0_name(provider), "default") == 0 ? 1 : 0 },
             nil) == 1
     }
 
