@@ -29,6 +29,28 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 missing=()
+as_root=()
+
+# Waits while another program uses apt. DPkg::Lock::Timeout would not cover the lock of `update`.
+apt_get() { # arguments
+    local errors status deadline=
+    while true; do
+        status=0
+        { errors=$(LC_ALL=C "${as_root[@]}" apt-get "$@" 2>&1 >&3 3>&-) || status=$?; } 3>&1
+        [[ $status != 0 && $errors == *"Could not get lock"* ]] || break
+        if [ -z "$deadline" ]; then
+            echo "waiting up to 10 minutes for another program that uses apt:" \
+                "$(grep -m 1 -o 'Could not get lock.*' <<<"$errors")" >&2
+            deadline=$((SECONDS + 600))
+        elif [ "$SECONDS" -ge "$deadline" ]; then
+            printf '%s\n' "$errors" "apt is still busy; try again when that program has ended" >&2
+            exit 1
+        fi
+        sleep 2
+    done
+    [ -z "$errors" ] || echo "$errors" >&2
+    return "$status"
+}
 
 have_header() { # header
     local folder
@@ -201,7 +223,7 @@ if [ "${1:-}" = "--containers" ]; then
     need_command qemu-system-x86_64 qemu-system-x86
     need_command mmdebstrap mmdebstrap
     need_command mkfs.ext4 e2fsprogs
-    if [ ! -e .build-guest/modules ] && ! fetch_guest_kernel && ! { apt-get update && fetch_guest_kernel; }; then
+    if [ ! -e .build-guest/modules ] && ! fetch_guest_kernel && ! { apt_get update && fetch_guest_kernel; }; then
         echo "cannot download Debian's linux-image-cloud-amd64" >&2
         exit 1
     fi
@@ -219,7 +241,7 @@ fi
 
 if [ "${1:-}" = "--guest" ]; then
     need_command qemu-system-x86_64 qemu-system-x86
-    if [ ! -e .build-guest/vmlinuz ] && ! fetch_guest_kernel && ! { apt-get update && fetch_guest_kernel; }; then
+    if [ ! -e .build-guest/vmlinuz ] && ! fetch_guest_kernel && ! { apt_get update && fetch_guest_kernel; }; then
         echo "cannot download Debian's linux-image-cloud-amd64; copy an x86-64 kernel to .build-guest/vmlinuz" >&2
         exit 1
     fi
@@ -285,7 +307,6 @@ fi
 [ ${#missing[@]} -gt 0 ] || exit 0
 
 echo "missing: ${missing[*]}"
-as_root=()
 if [ "$(id -u)" != 0 ]; then
     if command -v sudo >/dev/null 2>&1 && sudo -n true 2>/dev/null; then
         as_root=(sudo -n)
@@ -299,10 +320,10 @@ if ! command -v apt-get >/dev/null 2>&1; then
     exit 1
 fi
 export DEBIAN_FRONTEND=noninteractive
-install=(apt-get install -y --no-install-recommends "${missing[@]}")
+install=(install -y --no-install-recommends "${missing[@]}")
 # A fresh machine has no lists of packages yet.
-apt-cache show "${missing[@]}" >/dev/null 2>&1 || "${as_root[@]}" apt-get update
-"${as_root[@]}" "${install[@]}" || {
-    "${as_root[@]}" apt-get update && "${as_root[@]}" "${install[@]}"
+apt-cache show "${missing[@]}" >/dev/null 2>&1 || apt_get update
+apt_get "${install[@]}" || {
+    apt_get update && apt_get "${install[@]}"
 }
 [ "${1:-}" = "--lint" ] || check_versions
