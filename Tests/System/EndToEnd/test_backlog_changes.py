@@ -26,7 +26,7 @@ class BacklogChangeTests(harness.ClusterTest):
             self.publish(f"kept/{wanted}", "a", "b", "c")
         self.node.restart()
         self.node.api("POST", "/sinks/kept/resume")
-        wait_until(lambda: self.node.api("GET", "/sinks/kept").json["backlog"] == 0)
+        wait_until(lambda: len(web.messages()) >= 3 and self.node.api("GET", "/sinks/kept").json["backlog"] == 0)
         self.assertEqual(sorted(web.messages()), [(f"kept/{wanted}", wanted) for wanted in "abc"])
 
     def test_a_ninth_condition_for_one_backlog_is_refused(self):

@@ -62,7 +62,8 @@ class IdentityTests(harness.ClusterTest):
         self.assertEqual(self.node.login("cp-5", **options), BANNED)
 
     def test_a_ban_reaches_the_delayed_messages_and_wills_of_a_client_that_has_left(self):
-        self.ctl("tenants", "set", "south", "ExtendedTopics=true")
+        # The devices connect to this node, and the others may learn of the setting later.
+        self.nodes[1].ctl("tenants", "set", "south", "ExtendedTopics=true").check_returncode()
         door = self.connect(self.node, "door", **self.device("door", self.branch)[1])
         door.subscribe("doors/#")
         for name, flags in ("thief", ["--no-will"]), ("faulty", []), ("honest", None):

@@ -108,7 +108,9 @@ class Case(unittest.TestCase):
         wait_until(lambda: os.strerror(code) in self.node.log, "the log names the error")
 
     def expect_log_failure(self, code, is_lasting):
-        self.assertEqual(self.node.process.wait(harness.PATIENCE_SECONDS), EXIT_DISK_FAILED)
+        # The node's own write may have failed first, and then `supervise` has seen the exit.
+        if not self.exits:
+            self.assertEqual(self.node.process.wait(harness.PATIENCE_SECONDS), EXIT_DISK_FAILED)
         self.expect_named(code)
         if is_lasting and code != errno.EIO:
             self.supervise()
