@@ -2,7 +2,6 @@
 
 import concurrent.futures
 import itertools
-import os
 import re
 import secrets
 import ssl
@@ -165,14 +164,16 @@ class AlgorithmTests(unittest.TestCase):
 
     def start(self, options, settings=""):
         text = "openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n[c]\nMinProtocol = TLSv1.2\n" + settings
-        self.enterContext(unittest.mock.patch.dict(os.environ, OPENSSL_CONF=str(self.cluster.write("own.cnf", text))))
+        path = str(self.cluster.write("own.cnf", text))
+        self.enterContext(unittest.mock.patch.dict(harness.ENVIRONMENT, OPENSSL_CONF=path))
         [node] = self.cluster.start(1, options)
         return node
 
     def agreement(self, node, listener, *more):
         """Connects, and returns the client's summary, such as `New, TLSv1.3, Cipher is …`."""
         done = subprocess.run(["openssl", "s_client", "-connect", node.listeners[listener], "-ign_eof", *more],
-                              input=b"\x10\x0d\0\4MQTT\4\2\0\0\0\1c\xe0\0", capture_output=True, timeout=30)
+                              input=b"\x10\x0d\0\4MQTT\4\2\0\0\0\1c\xe0\0", capture_output=True, timeout=30,
+                              env=harness.ENVIRONMENT)
         self.assertIn(b"\x20\2\0\0", done.stdout, done.stderr)
         return re.search(rb"^(New|Reused), .*", done.stdout, re.MULTILINE)[0].decode()
 
