@@ -438,6 +438,14 @@ package final class TLSEngine {
 
     // MARK: State stored for the loop
 
+    /// Loads the keys of a compact session into the CPU's cache; see `EventLoop+Prefetch`.
+    @inline(__always)
+    func prefetchKeys(_ slot: Int32, forOutput: Bool) {
+        sessions[pointer: slot].pointee.compact?._withUnsafeGuaranteedRef {
+            $0.prefetchKeys(forOutput: forOutput)
+        }
+    }
+
     package func arrival(_ slot: Int32) -> Int32 { sessions[pointer: slot].pointee.arrival }
 
     package func setArrival(_ slot: Int32, _ arrival: Int32) {
