@@ -368,7 +368,7 @@ final class ShareState {
     /// Caches the last lookup by slot, because members of a busy group are looked up repeatedly.
     private var latest: GroupMembership?
     /// Indexes `all` by the ID of the group's inbox.
-    private var byGroup: [[UInt8]: GroupMembership] = [:]
+    private var byGroup: [ByteKey: GroupMembership] = [:]
     /// A transient session's leased messages that are sent but not complete, keyed by outbound
     /// window sequence.
     var flights: [UInt64: SharedInFlightMessage] = [:]
@@ -427,7 +427,7 @@ final class ShareState {
     var all: [GroupMembership] { memberships + leaving }
 
     /// The result may be leaving.
-    func membership(group: SessionName) -> GroupMembership? { byGroup[group.clientID] }
+    func membership(group: SessionName) -> GroupMembership? { byGroup[ByteKey(group.clientID)] }
 
     /// The membership in the group that has this `OrderedGroupMark`.
     func membership(mark: UInt32) -> GroupMembership? {
@@ -438,7 +438,7 @@ final class ShareState {
         membership.position = memberships.count
         memberships.append(membership)
         byFilter[membership.filter] = membership
-        byGroup[membership.group.clientID] = membership
+        byGroup[ByteKey(membership.group.clientID)] = membership
         if let slot = membership.slot { bySlot[slot] = membership }
     }
 
@@ -457,7 +457,7 @@ final class ShareState {
     /// Removes one of `leaving`.
     func finishLeaving(_ membership: GroupMembership) {
         leaving.removeAll { $0 === membership }
-        byGroup[membership.group.clientID] = nil
+        byGroup[ByteKey(membership.group.clientID)] = nil
     }
 
     /// Lets a leaving membership continue with its leases, because the client subscribes again.
