@@ -27,7 +27,9 @@ struct HandshakeBudget {
     mutating func sliceEnd(turnStart: Instant, now: Instant, inputs: UInt64) -> Instant? {
         defer { (lastInputs, followsSlice) = (inputs, false) }
         if inputs != lastInputs, followsSlice || now < lastSliceEnd + Self.sliceMin { return nil }
-        return now + min(max((now - turnStart) * 2, Self.sliceMin), Self.sliceMax)
+        // Multiplying a `Duration` runs unspecialized generic code.
+        let spent = now - turnStart
+        return now + min(max(spent + spent, Self.sliceMin), Self.sliceMax)
     }
 
     mutating func recordSlice(endedAt now: Instant) { (lastSliceEnd, followsSlice) = (now, true) }

@@ -58,7 +58,7 @@ struct TopicIndex: ~Copyable {
     var arena = BlockArena()
     private(set) var tenants: [Tenant?] = []
     private var freeTenants: [Int] = []
-    private var numbers: [[UInt8]: Int] = [:]
+    private var numbers: [ByteKey: Int] = [:]
     private(set) var heap: [UInt32] = []
     private(set) var count = 0
     /// The total size of the records of all topics, in bytes.
@@ -120,7 +120,7 @@ struct TopicIndex: ~Copyable {
 
     // MARK: Lookup
 
-    func tenant(_ name: [UInt8]) -> Int? { numbers[name] }
+    func tenant(_ name: [UInt8]) -> Int? { numbers[ByteKey(name)] }
 
     /// The first position whose topic is not before `topic`.
     func lowerBound(_ tenant: Int, _ topic: UnsafeRawBufferPointer) -> Position {
@@ -202,11 +202,11 @@ struct TopicIndex: ~Copyable {
     }
 
     private mutating func makeTenant(_ name: [UInt8]) -> Int {
-        if let number = numbers[name] { return number }
+        if let number = numbers[ByteKey(name)] { return number }
         let number = freeTenants.popLast() ?? tenants.count
         if number == tenants.count { tenants.append(nil) }
         tenants[number] = Tenant(name: name)
-        numbers[name] = number
+        numbers[ByteKey(name)] = number
         return number
     }
 
@@ -272,7 +272,7 @@ struct TopicIndex: ~Copyable {
         count -= 1
         removals += 1
         if let tenant = tenants[number], tenant.topics == 0 {
-            numbers[tenant.name] = nil
+            numbers[ByteKey(tenant.name)] = nil
             tenants[number] = nil
             freeTenants.append(number)
         }

@@ -17,9 +17,12 @@ package struct AuthenticatorChain: Authenticator {
     package func authenticate(
         _ request: AuthenticationRequest, _ completion: @escaping AuthenticationCompletion
     ) -> AuthenticationResult? {
-        var request = request
-        if ignoresEmptyUsername, request.username == "" { request.username = nil }
-        return ask(from: 0, request, completion)
+        guard ignoresEmptyUsername, request.username == "" else {
+            return ask(from: 0, request, completion)
+        }
+        var anonymous = request
+        anonymous.username = nil
+        return ask(from: 0, anonymous, completion)
     }
 
     private func ask(

@@ -21,7 +21,10 @@ extension ClientIdentity {
         into writer: inout ByteWriter
     ) {
         func append(_ text: String) {
-            Array(text.utf8).withRawSpan { writer.append(lengthPrefixed32: $0) }
+            var text = text
+            text.withUTF8 {
+                writer.append(lengthPrefixed32: RawSpan(_unsafeBytes: UnsafeRawBufferPointer($0)))
+            }
         }
         writer.append(bigEndian: node.rawValue)
         append(user)

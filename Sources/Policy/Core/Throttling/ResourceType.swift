@@ -47,6 +47,11 @@ public enum ResourceType: UInt8, CaseIterable, Sendable {
         }
     }
 
+    /// The same as `limit(_:)`. A caller in another module would copy all the settings for that.
+    package func limit(of tenant: UnsafeMutablePointer<TenantRecord>) -> Int {
+        limit(tenant.pointee.settings)
+    }
+
     /// Returns the effective limit. 0 means unlimited.
     package func limit(_ settings: borrowing TenantSettings) -> Int {
         switch self {

@@ -2,8 +2,8 @@ import MQTT
 import Policy
 
 extension AuthenticationRequest {
-    init(_ packet: ConnectPacket, from peer: PeerName?) {
-        self.init(from: peer)
+    /// An initializer would copy the whole request twice.
+    mutating func describe(_ packet: ConnectPacket) {
         protocolVersion = packet.version.rawValue
         clientID = String(decoding: packet.clientID, as: UTF8.self)
         username = packet.username.map { String(decoding: $0, as: UTF8.self) }
@@ -17,6 +17,10 @@ extension AuthenticationRequest {
 
     init(from peer: PeerName?) {
         self.init()
+        describe(peer)
+    }
+
+    mutating func describe(_ peer: PeerName?) {
         guard let peer else { return }
         address = peer.address
         listener = peer.listener

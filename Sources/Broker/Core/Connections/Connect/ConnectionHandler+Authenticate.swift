@@ -6,7 +6,9 @@ import Policy
 extension ConnectionHandler {
     func authenticate(_ packet: ConnectPacket, _ session: SessionHandle) {
         services.pauseInput(session, for: .controlPacket)
-        var request = AuthenticationRequest(packet, from: session.pointee.cold?.peer)
+        var request = AuthenticationRequest()
+        request.describe(session.pointee.cold?.peer)
+        request.describe(packet)
         // A login method may derive rights from the client ID, so it must not see an ID that the
         // client is free to choose. The user itself is not known yet.
         if session.pointee.cold?.peer?.takesUserAsClientID == true {

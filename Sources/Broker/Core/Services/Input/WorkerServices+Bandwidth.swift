@@ -98,6 +98,6 @@ extension WorkerServices {
         )
         // What an essential subscriber gets beyond the limit must not become a debt of the others.
         _ = tenant.pointee.account.take(
-            resource, message.contentSize, limit: resource.limit(tenant.pointee.settings), now: now)
+            resource, message.contentSize, limit: resource.limit(of: tenant), now: now)
     }
 }

@@ -82,11 +82,11 @@ extension WillTable {
             qos: will.qos, retain: will.retain, expirySeconds: will.messageExpiry,
             publishedAt: time, publisherHash: session.pointee.publisherHash)
         MessageRecordEncoding(
-            fields, tenantSize: tenant.count, clientIDSize: session.pointee.clientID.count,
+            fields, tenantSize: tenant.count, clientIDSize: session.pointee.names.clientID.count,
             topicSize: will.topic.count, propertiesSize: will.forwardedProperties.count,
             payloadSize: will.payload.count
         ).write(
-            into: &writer, tenant: tenant.span.bytes, clientID: session.pointee.clientID.span.bytes,
+            into: &writer, tenant: tenant.span.bytes, clientID: RawSpan(_unsafeBytes: session.pointee.names.clientID),
             topic: will.topic.span.bytes, properties: will.forwardedProperties.span.bytes,
             payload: will.payload.span.bytes)
         return StoredWill(delaySeconds: will.delayInterval, record: writer.array)

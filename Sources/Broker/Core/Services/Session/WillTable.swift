@@ -68,14 +68,21 @@ struct WillTable: ~Copyable {
 
     /// The session must not have a will yet.
     mutating func add(_ message: WillMessage, to session: SessionHandle) {
-        let contents = message.topic + message.forwardedProperties + message.payload
+        let count = message.topic.count + message.forwardedProperties.count + message.payload.count
         let block = UnsafeMutableRawPointer.allocate(
-            byteCount: Self.headBytes + contents.count,
+            byteCount: Self.headBytes + count,
             alignment: MemoryLayout<SessionWill>.alignment
         ).bindMemory(to: SessionWill.self, capacity: 1)
         block.initialize(
             to: SessionWill(message, hasAssignedID: session.pointee.flags.contains(.hasAssignedID)))
-        Self.contents(block).copyBytes(from: contents)
+        var rest = Self.contents(block)
+        func append(_ part: [UInt8]) {
+            part.withUnsafeBytes { rest.copyMemory(from: $0) }
+            rest = UnsafeMutableRawBufferPointer(rebasing: rest[part.count...])
+        }
+        append(message.topic)
+        append(message.forwardedProperties)
+        append(message.payload)
         while blocks.count <= Int(session.index) { blocks.append(nil) }
         blocks[Int(session.index)] = block
         session.pointee.flags.insert(.hasWill)

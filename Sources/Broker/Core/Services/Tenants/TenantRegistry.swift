@@ -170,7 +170,7 @@ struct TenantRegistry: ~Copyable {
     func hasRate(_ resource: ResourceType, _ amount: Int, _ slot: TenantSlot, now: Instant) -> Bool
     {
         let record = cache[slot]
-        let limit = resource.limit(record.pointee.settings)
+        let limit = resource.limit(of: record)
         return record.pointee.account.hasRate(resource, amount, limit: limit, now: now)
             && !gate.refuses(resource, amount, record)
     }
@@ -182,7 +182,7 @@ struct TenantRegistry: ~Copyable {
     /// Whether the tenant has reached the limit of a total. Takes nothing.
     func isUsedUp(_ resource: ResourceType, _ slot: TenantSlot) -> Bool {
         let record = cache[slot]
-        let limit = resource.limit(record.pointee.settings)
+        let limit = resource.limit(of: record)
         return limit > 0 && record.pointee.account.used(resource) >= limit
     }
 
