@@ -338,6 +338,9 @@ extension EventLoop {
         let ring = count >= SocketRing.batchMin ? poller.ring : nil
         var batched = 0
         for position in 0..<count {
+            if ring != nil, position % SocketRing.slotCount == 0 {
+                prefetchForOutput(position..<min(position + SocketRing.slotCount, count))
+            }
             let id = dirty[position]
             guard let record = table.find(id) else { continue }
             if record.pointee.outputCount >= WriteSchedule.broadcastUnsentMax, hasBroadcast(record)

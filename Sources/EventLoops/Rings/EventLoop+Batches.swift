@@ -8,6 +8,7 @@ extension EventLoop {
             let slots = 0..<min(count - start, SocketRing.slotCount)
             for slot in slots { prepareRead(poller.event(at: start + slot), ring, slot) }
             ring.run()
+            prefetchForInput(ring, count: slots.count)
             for slot in slots {
                 let event = poller.event(at: start + slot)
                 guard ring[slot] != .none, case .ready(let id, _, let write, _) = event else {
