@@ -5,7 +5,7 @@ enum ScenarioTable {
         CodecScenarios.all + TopicScenarios.all + SessionScenarios.all + WorkerScenarios.all
         + BanScenarios.all + RaftScenarios.all + DistScenarios.all + RangeScenarios.all
         + PolicyScenarios.all
-        + LoopScenarios.all + LinkScenarios.all
+        + LoopScenarios.all + LinkScenarios.all + TLSScenarios.all
 
     static func named(prefix: String) -> [Scenario] { all.filter { $0.name.hasPrefix(prefix) } }
 }

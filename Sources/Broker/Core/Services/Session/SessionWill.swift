@@ -86,7 +86,8 @@ extension WillTable {
             topicSize: will.topic.count, propertiesSize: will.forwardedProperties.count,
             payloadSize: will.payload.count
         ).write(
-            into: &writer, tenant: tenant.span.bytes, clientID: RawSpan(_unsafeBytes: session.pointee.names.clientID),
+            into: &writer, tenant: tenant.span.bytes,
+            clientID: RawSpan(_unsafeBytes: session.pointee.names.clientID),
             topic: will.topic.span.bytes, properties: will.forwardedProperties.span.bytes,
             payload: will.payload.span.bytes)
         return StoredWill(delaySeconds: will.delayInterval, record: writer.array)
