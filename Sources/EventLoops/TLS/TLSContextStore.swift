@@ -11,7 +11,9 @@ package final class TLSContextStore: Sendable {
 
     /// Makes new connections use `context`, which must not be in use yet. Existing connections keep
     /// theirs. It may verify and free large CRLs, so a loop must not call it.
-    package func replace(with context: TLSContext) {
+    /// `formerAuthorities` go on naming the CAs that `context` lists, but are not trusted.
+    package func replace(with context: TLSContext, formerAuthorities: [ListedAuthority] = []) {
+        context.trust?.authorities.remember(formerAuthorities)
         let former = current
         if let trust = former.trust { context.trust?.succeed(trust) }
         withExtendedLifetime(former) { state.withLock { $0 = context } }

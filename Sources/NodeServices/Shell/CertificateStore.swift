@@ -9,6 +9,9 @@ import Policy
 /// A reload replaces all contexts, or none if any file is invalid. Existing connections keep the
 /// context that they started with; see `NodeHandle.recheckCertificates`. Used by the thread that
 /// starts and reloads the node.
+///
+/// A conflict with `tenancy.map` is reported, but keeps no file from taking effect, because a new
+/// CRL must not wait for it. The CA keeps its tenant meanwhile: see `mapped`.
 package final class CertificateStore {
     private struct Entry {
         var listener: ListenerConfiguration
@@ -22,15 +25,18 @@ package final class CertificateStore {
     package static let watchInterval = Duration.seconds(2)
 
     private var entries: [Entry] = []
-    /// Invariant: it passes its `check` against the contexts in use.
+    /// The last map without a conflict.
     private var tenants: AuthorityTenants
+    /// The certificates of the CA files that a map has named since the start, oldest first. Each
+    /// still names its CA after a renewal has replaced it. Bounded by the entries of those maps.
+    private var mapped: [ListedAuthority] = []
     /// The secrets of all listeners' session tickets.
     package let ticketSecrets = TLSTicketSecrets()
     private var expiries: [TLSContext.Expiry] { contexts.flatMap(\.current.expiries) }
     private var authorities: [ListedAuthority] { contexts.flatMap(\.current.clientAuthorities) }
     /// Warnings for the operator about the certificates currently in use.
     package var warnings: [String] {
-        contexts.flatMap(\.current.warnings) + tenants.warnings(listings(contexts.map(\.current)))
+        contexts.flatMap(\.current.warnings) + tenants.warnings(listings)
     }
 
     /// Judges bans by the CAs currently in use.
@@ -63,13 +69,32 @@ package final class CertificateStore {
 
     /// Takes a new `tenancy.map`. Throws if it contradicts the CA files in use.
     package func adopt(_ tenants: AuthorityTenants) throws(TLSError) {
-        try tenants.check(listings(contexts.map(\.current)))
+        try tenants.check(listings)
+        _ = try tenants.tenants(of: mapped + authorities)
         self.tenants = tenants
+        rememberMapped()
     }
 
-    /// `contexts` has one context for each entry.
-    private func listings(_ contexts: [TLSContext]) -> [AuthorityTenants.Listing] {
-        zip(entries, contexts).map { ($0.listener.name, $1.clientAuthorities) }
+    private var listings: [AuthorityTenants.Listing] {
+        entries.map { ($0.listener.name, $0.contexts.current.clientAuthorities) }
+    }
+
+    private func rememberMapped() {
+        var known = Set(mapped.map(\.fingerprint))
+        mapped += authorities.filter { tenants.names($0) && known.insert($0.fingerprint).inserted }
+    }
+
+    /// What the operator must correct in `tenants` before a restart, which forgets `mapped`.
+    private func conflict(with tenants: AuthorityTenants) -> TLSError? {
+        do {
+            try tenants.check(listings, former: mapped)
+            return nil
+        } catch {
+            return TLSError(
+                file: error.file, problem: error.problem,
+                remedy: error.remedy + "; the new TLS files are in effect, and the CA keeps its "
+                    + "tenant, but only until the node restarts")
+        }
     }
 
     package var isEmpty: Bool { entries.isEmpty }
@@ -105,9 +130,9 @@ package final class CertificateStore {
     }
 
     /// Reloads the files. Only a listener's files, ciphers and groups are updated; its other
-    /// options, and new listeners, require a restart.
+    /// options, and new listeners, require a restart. Returns their conflict with `tenants`.
     package func reload(_ listeners: [ListenerConfiguration], tenants: AuthorityTenants)
-        throws(TLSError)
+        throws(TLSError) -> TLSError?
     {
         var fresh: [TLSContext] = []
         var changed = entries
@@ -131,30 +156,35 @@ package final class CertificateStore {
                     TLSServerOptions(changed[index].listener),
                     ticketKeys: changed[index].ticketKeys))
         }
-        try tenants.check(listings(fresh), former: authorities)
-        self.tenants = tenants
         entries = changed
-        for (entry, context) in zip(entries, fresh) { entry.contexts.replace(with: context) }
+        for (entry, context) in zip(entries, fresh) {
+            entry.contexts.replace(with: context, formerAuthorities: mapped)
+        }
+        rememberMapped()
+        let conflict = conflict(with: tenants)
+        if conflict == nil { self.tenants = tenants }
+        return conflict
     }
 
     /// Reloads each listener whose files have changed. One with an invalid file keeps its context.
-    package func renewChanged() -> (isAnyRenewed: Bool, errors: [TLSError]) {
+    package func renewChanged() -> (isAnyRenewed: Bool, errors: [TLSError], conflict: TLSError?) {
         var (isAnyRenewed, errors) = (false, [TLSError]())
         for (index, entry) in entries.enumerated() where entry.listener.watchesCertificates {
             guard entries[index].files.poll() else { continue }
             let files = FileWatch(entry.listener.tlsFiles)
             do throws(TLSError) {
                 let options = try TLSServerOptions(entry.listener)
-                var all = contexts.map(\.current)
-                all[index] = try .server(options, ticketKeys: entry.ticketKeys)
-                try tenants.check(listings(all), former: authorities)
-                entry.contexts.replace(with: all[index])
+                entry.contexts.replace(
+                    with: try .server(options, ticketKeys: entry.ticketKeys),
+                    formerAuthorities: mapped)
                 entries[index].files = files
                 isAnyRenewed = true
             } catch {
                 if !errors.contains(error) { errors.append(error) }
             }
         }
-        return (isAnyRenewed, errors)
+        guard isAnyRenewed else { return (false, errors, nil) }
+        rememberMapped()
+        return (true, errors, conflict(with: tenants))
     }
 }

@@ -188,16 +188,24 @@ class ConfigurationTests(PKITest):
             self.assertIn(words, done.stderr)
         self.assertNotIn("CRL", self.check(self.chain, [revoke(days=pki.EXPIRED), revoke(number=2)]).stderr)
 
-    def test_check_warns_of_a_cross_certificate_from_an_expired_root(self):
-        old = Authority("Old")
-        crossed = [old.certify(old, pki.EXPIRED), old.certify(self.issuing)]
-        self.assertIn("(CN=Issuing) are first listed with", self.check(crossed + self.chain).stderr)
-        self.assertNotIn("first listed", self.check(self.chain + crossed).stderr)
+    def test_a_cross_certificate_from_an_expired_root_locks_nobody_out(self):
+        old, newer = Authority("Old"), self.root.certify(self.root)
+        expired = old.certify(old, pki.EXPIRED)
+        for crossed in [expired, old.certify(self.issuing)], [expired, old.certify(self.root)]:
+            self.reload([*crossed, *self.chain, newer])
+            context = self.presenting(self.issuing.issue("pump"))
+            full = self.attempt("pump", context)
+            self.assertIsNotNone(full)
+            self.assertTrue(self.attempt("pump", context, full.socket.session).socket.session_reused)
+            self.assertIsNone(self.attempt("late", self.presenting(old.issue("late"))))
+        self.reload([expired, old.certify(self.issuing), old.certify(self.issuing), self.chain[0]])
+        self.assertIsNone(self.attempt("pump", context))
 
     def test_a_reload_moves_no_ca_to_another_tenant_by_mistake(self):
         renewed = self.root.certify(self.issuing)
         tenants = {sha256(self.chain[0]): "operator", sha256(self.chain[1]): "north"}
-        self.assertIn("add the certificate to authorities", self.check([self.chain[0], renewed], (), tenants).stderr)
+        self.assertRegex(self.check([self.chain[0], renewed], (), tenants).stderr,
+                         f"add the certificate to authorities.* renewal among: {sha256(renewed)}")
         self.reload([renewed, *self.chain], (), tenants)
         done = self.check([renewed, *self.chain], (), tenants | {sha256(renewed): "south"})
         self.assertRegex(done.stderr, "error: tenancy.map: .* one CA .*; give both the same tenant")
@@ -207,10 +215,21 @@ class ConfigurationTests(PKITest):
         self.bans.write_text(f"certificate {sha256(stolen)}\n")
         self.assertIn("give both the same tenant", self.node.api("POST", "/reload").text)
         thief.wait_closed()
-        self.configure([self.chain[0], renewed], (), tenants)
-        self.assertIn(f"map {sha256(renewed)} to 'north' too", self.node.api("POST", "/reload").text)
-        self.attempt("pump", self.presenting(self.issuing.issue("pump")))
-        self.assertEqual(self.node.api("GET", "/sessions/pump?tenant=north").status, 200)
+
+    def test_an_unmapped_renewal_keeps_its_tenant_and_blocks_no_list(self):
+        renewed = self.root.certify(self.issuing)
+        tenants = {sha256(self.chain[0]): "operator", sha256(self.chain[1]): "north"}
+        self.reload(self.chain, (), tenants)
+        superseded = self.root.revoke([(self.chain[1], x509.ReasonFlags.superseded)])
+        for name in "first", "second":
+            stolen = self.issuing.issue("stolen")
+            thief = self.attempt("thief", self.presenting(stolen))
+            self.configure([self.chain[0], renewed], [superseded, self.issuing.revoke([(stolen, None)])], tenants)
+            self.assertIn(f"map {sha256(renewed)} to 'north' too", self.node.api("POST", "/reload").text)
+            thief.wait_closed()
+            self.attempt(name, self.presenting(self.issuing.issue(name)))
+            self.assertEqual(self.node.api("GET", f"/sessions/{name}?tenant=north").status, 200)
+        self.reload([self.chain[0], renewed], (), tenants | {sha256(renewed): "north"})
 
     def test_a_mapped_self_signed_device_can_be_banned(self):
         own = Authority("pump", has_key_ids=False)

@@ -24,7 +24,6 @@ struct RevocationReview {
             }
         }
         if !index.listed.isEmpty { review(authorities, index) }
-        reviewCrossCertificates(authorities)
         warnings.sort()
         expiries.sort { ($0.path, $0.at) < ($1.path, $1.at) }
     }
@@ -110,21 +109,6 @@ struct RevocationReview {
             partlyRevoked, in: authorities,
             "have both a revoked certificate and another, and either may decide for their clients",
             "remove the revoked certificate, or revoke all of them")
-    }
-
-    /// OpenSSL follows a CA's first unexpired certificate, even if that leads to an expired root.
-    private mutating func reviewCrossCertificates(_ authorities: AuthorityFile) {
-        let unexpired = Dictionary(
-            grouping: authorities.entries.filter {
-                X509_cmp_current_time(X509_get0_notAfter($0.certificate)) > 0
-            }, by: \.facts.identity)
-        let blocked = unexpired.values.filter { entries in
-            entries.count > 1 && entries[0].parent.map { unexpired[$0] == nil } == true
-        }
-        warn(
-            blocked.map { $0[0].facts.subject }, in: authorities,
-            "are first listed with a certificate from an expired CA, so their clients are refused",
-            "remove that certificate")
     }
 
     private mutating func warn(

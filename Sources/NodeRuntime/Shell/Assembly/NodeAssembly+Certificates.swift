@@ -8,11 +8,21 @@ import Policy
 extension NodeAssembly {
     /// Reloads the TLS files that have changed. Call it every `CertificateStore.watchInterval`.
     package func renewCertificates(_ node: NodeHandle) {
-        let (isAnyRenewed, errors) = certificates.renewChanged()
+        let (isAnyRenewed, errors, conflict) = certificates.renewChanged()
         for error in errors {
             report(.reloadFailed(subject: ReloadSubject.certificates, reason: "\(error)"))
         }
-        if isAnyRenewed { _ = applyCertificates(node) }
+        if isAnyRenewed { _ = applyCertificates(node, conflict: conflict) }
+    }
+
+    func reloadCertificates(_ configuration: Configuration, _ node: NodeHandle) -> NodeEvent {
+        do {
+            let conflict = try certificates.reload(
+                configuration.listeners, tenants: AuthorityTenants(configuration.tenancy.rule))
+            return applyCertificates(node, conflict: conflict)
+        } catch {
+            return report(.reloadFailed(subject: ReloadSubject.certificates, reason: "\(error)"))
+        }
     }
 
     /// Throws if `tenancy.map` contradicts the CA files. As with a broken file of access control,
@@ -34,11 +44,15 @@ extension NodeAssembly {
         }
     }
 
-    /// Disconnects the clients that the new contexts refuse, and reports the reload.
-    func applyCertificates(_ node: NodeHandle) -> NodeEvent {
+    /// Disconnects the clients that the new contexts refuse, and reports the reload. A conflict with
+    /// `tenancy.map` is reported as a failure, so that it is corrected before a restart.
+    private func applyCertificates(_ node: NodeHandle, conflict: TLSError?) -> NodeEvent {
         node.recheckCertificates()
         for warning in certificates.warnings { environment.log(.warning, warning) }
-        let result = report(.reloaded(subject: ReloadSubject.certificates))
+        let subject = ReloadSubject.certificates
+        let result = report(
+            conflict.map { .reloadFailed(subject: subject, reason: "\($0)") }
+                ?? .reloaded(subject: subject))
         reportExpiringCertificates()
         return result
     }

@@ -154,17 +154,6 @@ package final class NodeAssembly {
         return results
     }
 
-    private func reloadCertificates(_ configuration: Configuration, _ node: NodeHandle) -> NodeEvent
-    {
-        do {
-            try certificates.reload(
-                configuration.listeners, tenants: AuthorityTenants(configuration.tenancy.rule))
-        } catch {
-            return report(.reloadFailed(subject: ReloadSubject.certificates, reason: "\(error)"))
-        }
-        return applyCertificates(node)
-    }
-
     /// Returns nil if the keys have not changed.
     private func reloadClusterKeys(_ configuration: Configuration) -> NodeEvent? {
         let subject = ReloadSubject.clusterKeys
