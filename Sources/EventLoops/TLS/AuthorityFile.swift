@@ -2,7 +2,7 @@ import Base
 import COpenSSL
 
 /// The certificates of a listener's CA file, and the OpenSSL store that trusts them. Immutable
-/// after `init`, and shared by all loops.
+/// once a loop uses it, and shared by all loops.
 final class AuthorityFile {
     /// One certificate of the file.
     struct Entry {
@@ -19,6 +19,8 @@ final class AuthorityFile {
     private(set) var entries: [Entry] = []
     /// Indexes into `entries`, by the hash of the subject.
     private var bySubject: [UInt: [Int]] = [:]
+    /// The fingerprints of certificates that the file's CAs had in earlier files.
+    private var formerFingerprints: [AuthorityIdentity: [[UInt8]]] = [:]
 
     init(_ file: TLSFile) throws(TLSError) {
         path = file.path
@@ -36,6 +38,7 @@ final class AuthorityFile {
             entries.append(Entry(certificate: certificate, facts: facts))
         }
         for index in entries.indices { trust(index) }
+        CurrentPaths.prefer(in: self)
     }
 
     deinit {
@@ -58,12 +61,23 @@ final class AuthorityFile {
         bySubject[hash, default: []].map { entries[$0] }
     }
 
-    /// The fingerprints of the file's certificates of the same CA, and then those of `authority`.
+    /// Lets earlier certificates of the file's CAs name them. Call it before any loop uses this.
+    func remember(_ former: [ListedAuthority]) {
+        let listed = Set(entries.map(\.facts.identity))
+        for authority in former where listed.contains(authority.identity) {
+            formerFingerprints[authority.identity, default: []].append(authority.fingerprint)
+        }
+    }
+
+    /// The fingerprints of the CA's remembered certificates, then those of its certificates in the
+    /// file, and then those of `authority`.
     func fingerprints(of authority: OpaquePointer) -> [[UInt8]] {
         let identity = AuthorityIdentity(authority)
         let listed = entries(withSubjectHash: X509_subject_name_hash(authority))
             .filter { $0.facts.identity == identity }.map(\.facts.fingerprint)
-        return listed + (PeerCertificate.der(of: authority).map(CertificateFingerprints.all) ?? [])
+        let former = identity.flatMap { formerFingerprints[$0] } ?? []
+        return former + listed
+            + (PeerCertificate.der(of: authority).map(CertificateFingerprints.all) ?? [])
     }
 
     private func trust(_ index: Int) {
