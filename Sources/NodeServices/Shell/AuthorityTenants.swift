@@ -81,7 +81,8 @@ package struct AuthorityTenants: Sendable {
                 + ", so clients with another certificate of that CA get the tenant of the CA above "
                 + "it, or the fallback; add the certificate to authorities, or remove the entry"
                 + (unmapped.isEmpty
-                    ? "" : "; if it was renewed, map its renewal among: \(Self.shortened(unmapped))")
+                    ? ""
+                    : "; if it was renewed, map its renewal among: \(Self.shortened(unmapped))")
         ]
     }
 
