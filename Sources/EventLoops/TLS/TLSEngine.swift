@@ -320,8 +320,8 @@ package final class TLSEngine {
         session.pointee.handshakeBytes &+= UInt32(clamping: allowed)
         pipe.pointee.in_count -= received - allowed
         let result = SSL_do_handshake(session.pointee.ssl)
-        // After a fatal error, OpenSSL omits the ticket callback that does this.
-        if result != 1 { TicketDecoding.end() }
+        // OpenSSL omits the callback that does this after a fatal error, or if tickets are off.
+        TicketDecoding.end()
         pipe.pointee.in_count += received - allowed
         guard result == 1 || allowed == received else {
             return fail(slot, "handshake exceeds \(limits.handshakeBytesMax) bytes")

@@ -190,6 +190,13 @@ class AlgorithmTests(unittest.TestCase):
             first = self.agreement(node, name, version, "-cert", own.chain, "-key", own.key, "-sess_out", ticket)
             self.assertEqual(self.agreement(node, name, version, "-sess_in", ticket), first.replace("New", "Reused"))
 
+    def test_clients_connect_if_the_system_has_turned_tickets_off(self):
+        own = certificates.issue(self.cluster, "own", "/CN=localhost")
+        options = certificates.listener("tls", own, clientCertificate="required", authorities=own.chain)
+        node = self.start(options, "Options = -SessionTicket\n")
+        for version in ("-tls1_3", "-tls1_2", "-tls1_3"):
+            self.assertIn("New", self.agreement(node, "tls", version, "-cert", own.chain, "-key", own.key))
+
     def ciphers(self, node, listener):
         return [self.agreement(node, listener, version).split()[-1] for version in ("-tls1_2", "-tls1_3")]
 
