@@ -61,17 +61,20 @@ SWIFT_SUMMARY = re.compile(r"Test run with \d+ tests?\b.*")
 EXCERPT_LINES = 20
 
 
-def setup(*package_groups: str) -> Step:
-    """Installs everything first, because apt and pip cannot run twice at a time."""
-    commands = [f"Packaging/install-deps.sh --{group}" for group in package_groups]
-    commands += ["make .build-lint/installed .build-python/installed"]
-    return Step("setup", "; ".join(commands), SERIAL, 20)
+def install(*package_groups: str) -> str:
+    return "; ".join(f"Packaging/install-deps.sh --{group}" for group in package_groups)
+
+
+def setup(*package_groups: str, needs: Sequence[str] = ()) -> Step:
+    """Installs the tools of all tests in one step, because apt and pip cannot run twice at a time."""
+    command = f"{install(*package_groups)}; make .build-lint/installed .build-python/installed"
+    return Step("setup", command, SERIAL, 20, needs)
 
 
 def ci_steps() -> list[Step]:
     def system(name: str, arguments: str = "") -> Step:
         command = f"make {name.partition('/')[0]} PREBUILT={PROGRAMS} {arguments}".rstrip()
-        return Step(name, command, SYSTEM, 15, needs=["build-apus"])
+        return Step(name, command, SYSTEM, 15, needs=["setup", "build-apus"])
 
     copy = f"install -D --target-directory {PROGRAMS} .build/release/apus .build/release/check-history"
     # These tests also need apus-perf and apus-bench.
@@ -93,12 +96,14 @@ def ci_steps() -> list[Step]:
     # The inner quotes are for the shell that make starts.
     deterministic = f"\"'{swift_suites.deterministic_pattern(ROOT)}'\""
     steps = [
-        setup("tests", "mosquitto", "connectors", "haproxy", "tls-clients", "shells", "examples", "cluster", "bench",
-              "console"),
-        Step("build-apus", f"{RECOVERING} .build make build-apus build-checker; {copy}", BUILD, 45, ["setup"]),
+        # These groups can replace system headers, after which SwiftPM would compile everything again.
+        Step("libraries", install("tls-clients", "bench"), SERIAL, 20),
+        setup("tests", "mosquitto", "connectors", "haproxy", "shells", "examples", "cluster", "console",
+              needs=["libraries"]),
+        Step("build-apus", f"{RECOVERING} .build make build-apus build-checker; {copy}", BUILD, 45, ["libraries"]),
         Step("lint", "make lint; python3 -B -m unittest discover --start-directory .ci", BACKGROUND, 45, ["setup"]),
         Step("debug-seeds", f"{RECOVERING} .build-debug make build-debug-simulator; make debug-seeds", BACKGROUND, 60,
-             needs=["setup"]),
+             needs=["libraries"]),
         Step("build-tests", f"{RECOVERING} .build make build-tests", BUILD, 45, needs=["setup"], after=["build-apus"]),
         *system_tests,
         *(Step(f"end-to-end/{name}", f"make end-to-end PREBUILT=.build/release FILTER=test_{name}.py", SYSTEM, 15,

@@ -124,10 +124,10 @@ class ReportTests(unittest.TestCase):
 
     def test_a_selected_step_brings_the_steps_that_it_needs(self) -> None:
         selected = steps.select(steps.ci_steps(), ["soak"], with_needs=True)
-        self.assertEqual([step.name for step in selected], ["setup", "build-apus", "soak"])
+        self.assertEqual([step.name for step in selected], ["libraries", "setup", "build-apus", "soak"])
 
     def test_a_run_installs_a_browser_and_opens_the_console_beside_the_build_of_the_tests(self) -> None:
-        setup, build, console = steps.select(steps.ci_steps(), ["console-test"], with_needs=True)
+        _, setup, build, console = steps.select(steps.ci_steps(), ["console-test"], with_needs=True)
         self.assertIn("install-deps.sh --console", setup.command)
         self.assertEqual((build.name, console.lane, console.after), ("build-apus", steps.SYSTEM, ()))
         self.assertNotIn(console.name, skips.ALLOWED)
