@@ -37,6 +37,18 @@ struct JSONTests {
         #expect(value == .text("A\n😀/"))
     }
 
+    @Test("a quote, an escape or a control character is found at every position", arguments: 0..<20)
+    func positions(count: Int) throws {
+        // Their bytes are one more than those sought, or differ from them in the highest bit.
+        let head = String(String(repeating: "#] ¢\u{71C}", count: 4).unicodeScalars.prefix(count))
+        func decode(_ middle: String) throws -> JSONValue {
+            try JSONReader.decode(Array("[\"\(head)\(middle)0123456789\"]".utf8))
+        }
+        #expect(try decode(#"",""#) == .list([.text(head), "0123456789"]))
+        #expect(try decode(#"\""#) == .list([.text(head + "\"0123456789")]))
+        #expect(throws: JSONError.self) { try decode("\u{1F}") }
+    }
+
     @Test("random bytes are parsed or rejected, and never trap", arguments: Seed.series(4))
     func random(seed: Seed) {
         var random = seed.random()

@@ -74,11 +74,13 @@ package struct JSONScanner {
         let ones: UInt64 = 0x0101_0101_0101_0101
         while offset + 8 <= bytes.count {
             // A subtraction sets the highest bit of an ASCII byte that is less than its operand.
-            let word = bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+            // Its borrow can only mark later bytes.
+            let word = bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self).littleEndian
             let (quotes, backslashes) = (word ^ (0x22 * ones), word ^ (0x5C * ones))
-            let found = (word &- 0x20 * ones) | (quotes &- ones) | (backslashes &- ones)
-            guard found & ~word & (0x80 * ones) == 0 else { break }
-            offset += 8
+            let marks = (word &- 0x20 * ones) | (quotes &- ones) | (backslashes &- ones)
+            let found = marks & ~word & (0x80 * ones)
+            offset += found.trailingZeroBitCount / 8
+            if found != 0 { return }
         }
         let rest = UnsafeRawBufferPointer(rebasing: bytes[offset...])
         offset += rest.firstIndex { $0 < 0x20 || $0 == 0x22 || $0 == 0x5C } ?? rest.count

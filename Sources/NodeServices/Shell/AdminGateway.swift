@@ -181,9 +181,11 @@ package final class AdminGateway: Sendable {
     ) -> [UInt64] {
         let series = makeSeries(of: requests.map(\.request))
         var pages: [(handle: any RequestMailbox, items: [(NodeRequest, ticket: UInt64)])] = []
-        for (index, (request, worker)) in requests.enumerated() {
+        for index in requests.indices {
+            let request = requests[index].request
             let envelope = open(
-                .any(worker), series, { completion(index, $0) }, heldBytes: request.messageBytes)
+                .any(requests[index].worker), series, { completion(index, $0) },
+                heldBytes: request.messageBytes)
             guard let envelope else { continue }
             let loop = envelope.handle.worker
             let page = pages.firstIndex { $0.handle.worker == loop } ?? pages.count

@@ -46,6 +46,7 @@ enum TopicOrder {
 /// A scan of an index in `TopicOrder` can therefore skip ahead. A topic that does not match costs
 /// nothing unless it is at a position where a match could be.
 struct FilterSeeker {
+    private let filter: UnsafeRawBufferPointer
     private let levels: [UnsafeRawBufferPointer]
     /// The filter has no wildcard.
     let isExact: Bool
@@ -68,6 +69,7 @@ struct FilterSeeker {
             levels.append(UnsafeRawBufferPointer(rebasing: filter[start..<position]))
             start = position + 1
         }
+        self.filter = filter
         self.levels = levels
         isExact = !levels.contains { Self.isPlus($0) || Self.isHash($0) }
         startsWithWildcard = Self.isPlus(levels[0]) || Self.isHash(levels[0])
@@ -113,17 +115,13 @@ struct FilterSeeker {
 
     /// Returns `head` followed by the filter's levels from `index` up to the next wildcard.
     private func path(_ head: [UInt8], from index: Int) -> [UInt8] {
-        var path = head
-        path.reserveCapacity(levels[index...].reduce(head.count) { $0 + $1.count + 1 })
-        for (offset, level) in levels[index...].enumerated() {
-            if Self.isPlus(level) || Self.isHash(level) {
-                if Self.isHash(level), offset > 0 { path.removeLast() }
-                return path
-            }
-            path.append(contentsOf: level)
-            if index + offset + 1 < levels.count { path.append(TopicOrder.slash) }
-        }
-        return path
+        let wildcard = levels[index...].firstIndex { Self.isPlus($0) || Self.isHash($0) }
+        let start = levels[..<index].reduce(0) { $0 + $1.count + 1 }
+        guard let wildcard else { return head + filter[start...] }
+        var end = levels[index..<wildcard].reduce(start) { $0 + $1.count + 1 }
+        // "a/#" matches "a".
+        if Self.isHash(levels[wildcard]), wildcard > index { end -= 1 }
+        return head + UnsafeRawBufferPointer(rebasing: filter[start..<end])
     }
 
     /// Returns a key that sorts after the whole subtree of the level that ends before `start`.
