@@ -60,7 +60,7 @@ struct SimulationTests {
 
     @Test(
         "a good part of the workload `direct` bypasses its queues",
-        arguments: ["direct", "gatewayWindow", "sensorsAlone"])
+        arguments: ["direct", "gatewayWindow"])
     func bypassing(word: String) throws {
         var owed = OwedShares()
         for seed: UInt64 in 1...12 {
@@ -74,6 +74,29 @@ struct SimulationTests {
             owed.merge(try SimulatedScenario(parsing: lines.joined(separator: "\n")).run().owed)
         }
         #expect(owed.percent(of: "bypassing") >= 15, "\(owed)")
+    }
+
+    /// Nodes count the direct messages of all workloads together, so these scenarios have only one.
+    @Test("most readings of sensors bypass their queues")
+    func sensors() throws {
+        var owed = OwedShares()
+        for seed in 1...4 {
+            let text = """
+                seed \(seed)
+                loops 2
+                workloads direct
+                sensors 4
+                sensorsAlone 1
+                directDeadline 25
+                loadMilliseconds 2000
+                slowPerMille 1
+                reconnectPerMille 1
+                """
+            let report = try SimulatedScenario(parsing: text).run()
+            #expect(report.failures.isEmpty, "\(report.text)")
+            owed.merge(report.owed)
+        }
+        #expect(owed.percent(of: "bypassing") >= 50, "\(owed)")
     }
 
     @Test("a fleet with short queues survives a change of logins", arguments: Seed.series(4))
