@@ -331,12 +331,17 @@ digests: deps ## print the digest of each simulated seed, to check a refactoring
 		printf '%s\n' "$$single" "$$cluster" | sort -V; exit $$failed
 
 # With a folder of its own, this build can run beside a release build.
+# The checks of a debug build, but with whole modules, which compile in half the time. SwiftPM does that only in its
+# release configuration. These flags override those of Package.swift.
+WHOLE_MODULE_DEBUG = -c release \
+	$(foreach flag,-Onone -enforce-exclusivity=checked -no-emit-module-separately-wmo,-Xswiftc $(flag))
+
 .PHONY: build-debug-simulator
 build-debug-simulator: deps
-	$(COMPILE_DEBUG) --product simulate
+	$(COMPILE_DEBUG) $(WHOLE_MODULE_DEBUG) --product simulate
 
 debug-seeds: build-debug-simulator ## simulate a few seeds in a debug build, which checks for overlapping access
-	.build-debug/debug/simulate --unshrunk 1 30
+	.build-debug/release/simulate --unshrunk 1 30
 
 simulate-marks: deps ## simulate scenarios of every kind, which must reach every coverage mark [SEED=first] [COUNT=3000]
 	$(call build,simulate)
