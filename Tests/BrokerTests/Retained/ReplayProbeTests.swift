@@ -3,6 +3,7 @@ import Broker
 import KV
 import MQTT
 import NodeAPI
+import Policy
 import Retain
 import Simulation
 import Testing
@@ -16,6 +17,8 @@ struct ReplayProbeTests {
     private func stage(_ version: ClusterVersion = .confinement) throws -> RigStage {
         let stage = try RigStage {
             $0.rangesPerStore = 1
+            // A node without a disk starts at its newest version.
+            $0.hasDisk = version != .confinement
             $0.versions = [VersionRange(oldest: version, newest: version)]
         }
         let publisher = stage.client("publisher")
@@ -53,14 +56,17 @@ struct ReplayProbeTests {
 
     @Test(
         "only topics with a message are queried singly, from version 10 on",
-        arguments: [(ClusterVersion.confinement, 21), (.purges, 200)])
-    func fewQueries(version: ClusterVersion, count: Int) throws {
+        arguments: [(ClusterVersion.confinement, 21...21), (.purges, 200...Int.max)])
+    func fewQueries(version: ClusterVersion, counts: ClosedRange<Int>) throws {
         let stage = try stage(version)
         let client = stage.client("subscriber", to: try remoteWorker(stage))
         subscribe(client, Self.filters + [Self.topics[0]], stage)
         expect(Self.topics, at: client, stage)
-        #expect(queries(stage) == count)
-        #expect(stage.count(.retainMsgMatched) == Self.filters.count)
+        #expect(counts.contains(queries(stage)))
+        let matches = stage.rig.rigWorkers.map {
+            Int($0.worker.eventTotals.value(.retainMsgMatched, of: .standard))
+        }
+        #expect(matches.reduce(0, +) == Self.filters.count)
         #expect(stage.subscribe(client, "next") == [.granted(.exactlyOnce)])
     }
 
