@@ -51,6 +51,8 @@ NARROWING_VARIABLES = [
 BUILD = Lane("build", width=1, niceness=10)
 # Work that only computes. It gets half the share of the build; with less, it could starve until its time limit.
 BACKGROUND = Lane("background", width=2, niceness=13)
+# Work that no other step waits for. It uses the core that is idle while the largest test module compiles.
+SPARE = Lane("spare", width=1, niceness=19)
 # Tests of real processes, which mostly wait.
 SYSTEM = Lane("system", width=3)
 SERIAL = Lane("serial", width=1)
@@ -102,8 +104,8 @@ def ci_steps() -> list[Step]:
               needs=["libraries"]),
         Step("build-apus", f"{RECOVERING} .build make build-apus build-checker; {copy}", BUILD, 45, ["libraries"]),
         Step("lint", "make lint; python3 -B -m unittest discover --start-directory .ci", BACKGROUND, 45, ["setup"]),
-        Step("debug-seeds", f"{RECOVERING} .build-debug make build-debug-simulator; make debug-seeds", BACKGROUND, 60,
-             needs=["libraries"]),
+        Step("debug-seeds", f"{RECOVERING} .build-debug make build-debug-simulator; make debug-seeds", SPARE, 60,
+             needs=["libraries"], after=["build-apus"]),
         Step("build-tests", f"{RECOVERING} .build make build-tests", BUILD, 45, needs=["setup"], after=["build-apus"]),
         *system_tests,
         *(Step(f"end-to-end/{name}", f"make end-to-end PREBUILT=.build/release FILTER=test_{name}.py", SYSTEM, 15,
