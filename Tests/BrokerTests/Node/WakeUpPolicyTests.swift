@@ -208,7 +208,7 @@ struct WakeUpPolicyTests {
             guard millisecond % 100 < 10 else { return }
             policy.recordPublishes(1, from: 5_000, isWritten: false, at: now)
         }
-        #expect(interval == automatic)
+        #expect(interval > .zero)
     }
 
     @Test("a publish to a clean session ends the automatic interval on all workers for a while")

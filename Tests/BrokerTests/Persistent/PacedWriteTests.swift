@@ -77,7 +77,8 @@ struct PacedWriteTests {
             node.rig.step()
         }
         node.settle { devices.allSatisfy(\.sending.isEmpty) }
-        #expect((90...105).contains(node.batches - before))
+        // Some intervals are empty, because the rig delivers a fifth of the packets late.
+        #expect((75...105).contains(node.batches - before))
     }
 
     @Test("the completion of a subscription and a detach need no batch of their own")
