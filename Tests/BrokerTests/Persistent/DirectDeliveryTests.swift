@@ -180,12 +180,14 @@ struct DirectDeliveryTests {
                 }
                 next = (next + 50) % fleet.count
                 each()
-                wait(.milliseconds(6))
+                wait(.milliseconds(8))
             }
         }
         var next = 0
         for device in fleet { device.connect(to: 1) }
         wait(.seconds(1))
+        // A longer step would leave some periods with too few messages.
+        pair.rig.idleStepMax = .milliseconds(1)
         report(rounds: 5)
         #expect(port.deferred.count == 1)
         report(rounds: 3) { pair.subscriber.publish("b", "command", qos: .atMostOnce) }

@@ -61,7 +61,7 @@ package final class Rig {
     /// The node whose loop has last begun a turn.
     private(set) var runningNode = 0
     /// Limits an idle step, so that time does not run far past the condition that a test waits for.
-    var idleStepMax = Duration.milliseconds(250)
+    package var idleStepMax = Duration.milliseconds(250)
     /// The tenants' resource usage, unless each process has its own.
     package let accounts: TenantAccountTable
     /// The mail in flight, by receiving loop.
