@@ -33,11 +33,11 @@ extension RetainedReplayer {
             entries.count >= ReplayProbe.topicsMin && sendBuffer.versions.active.probesRetained
         var open: [Int] = []
         func consider(_ position: Int) {
-            let entry = entries[position]
-            if isKnownToMatchNothing(entry.filter, session.pointee.tenant) {
-                reportMatches(0, of: entry.filter, entry.grantedQoS, session)
+            let filter = entries[position].filter
+            if isKnownToMatchNothing(filter, session.pointee.tenant) {
+                reportMatches(0, of: filter, entries[position].grantedQoS, session)
             } else if entries.count == 1 {
-                startReplay(entry, holder, session)
+                startReplay(entries[position], holder, session)
             } else {
                 open.append(position)
             }

@@ -26,10 +26,10 @@ extension SubscriptionHandler {
             task.isAutomatic
             ? services.take(rate, task.entries.count { !$0.code.isFailure }, tenant) : nil
         for position in task.entries.indices where !task.entries[position].code.isFailure {
-            let entry = task.entries[position]
             if !(hasAll ?? services.take(rate, 1, tenant)) {
                 exhausted = rate
-            } else if isMatchLimited, settings.retainEnabled, entry.mayMatchRetained,
+            } else if isMatchLimited, settings.retainEnabled,
+                task.entries[position].mayMatchRetained,
                 let used = replayer.exceedsMatchRate(tenant)
             {
                 exhausted = used

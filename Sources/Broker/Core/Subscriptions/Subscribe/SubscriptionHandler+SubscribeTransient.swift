@@ -20,7 +20,8 @@ extension SubscriptionHandler {
                 task.entries[position].code = .quotaExceeded
                 continue
             }
-            let change = enterFilter(task.entries[position], task.subscriptionID, session)
+            let change = enterFilter(
+                filter, task.entries[position].grantedOptions, task.subscriptionID, session)
             task.entries[position].isNew = !change.wasReplaced
             task.entries[position].isEntered = !change.wasReplaced
             if change.wasReplaced {
@@ -45,14 +46,14 @@ extension SubscriptionHandler {
     }
 
     private func enterFilter(
-        _ entry: SubscribeTask.Entry, _ subscriptionID: UInt32, _ session: SessionHandle
+        _ name: [UInt8], _ options: SubscriptionOptions, _ subscriptionID: UInt32,
+        _ session: SessionHandle
     ) -> FilterTable.Change {
         let subscriber = Subscriber(
-            session: session.index, options: entry.grantedOptions.rawValue,
-            subscriptionID: subscriptionID)
+            session: session.index, options: options.rawValue, subscriptionID: subscriptionID)
         let tenant = UInt32(bitPattern: session.pointee.tenant.index)
-        return entry.filter.withUnsafeBytes { filter in
-            SharedName(entry.filter) == nil
+        return name.withUnsafeBytes { filter in
+            SharedName(name) == nil
                 ? services.filters.subscribe(tenant: tenant, filter: filter, subscriber: subscriber)
                 : services.filters.subscribeMember(
                     tenant: tenant, filter: filter, subscriber: subscriber,
