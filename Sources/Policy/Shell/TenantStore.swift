@@ -110,6 +110,9 @@ package final class TenantStore: Sendable {
         published.add(1, 1)
     }
 
+    /// Whether `takeChanges` may return any.
+    package func hasChanges(since seen: UInt64) -> Bool { published.acquire(1) != seen }
+
     /// Removes and returns the changes since the last call, so that the caller can report them.
     /// Covers at most `keptMax` tenants.
     package func takeChanges(since seen: inout UInt64) -> [TenantChange] {

@@ -64,6 +64,8 @@ final class WorkerShell: LoopHandler, WorkerPort {
     let access: AuthDispatcher
     let options: NodeOptions
     private(set) var worker: Worker!
+    /// `worker`, for the calls of each read and turn. It avoids reference counting.
+    private var unretainedWorker: Unmanaged<Worker>!
 
     /// The state of WebSocket connections. `stageOfSlot` maps a worker slot to an index in this
     /// slab, or to -1 for a plain connection.
@@ -154,6 +156,7 @@ final class WorkerShell: LoopHandler, WorkerPort {
         worker = options.makeWorker(
             port: self, index: loop.worker, now: loop.now, loop.wallTime, source: options.store,
             storePort: storePort)
+        unretainedWorker = .passUnretained(worker)
         worker.sendBuffer.buffers = options.store?.buffers
         worker.isStarting = options.store != nil && options.cluster != nil
         followSinks()
@@ -285,7 +288,13 @@ final class WorkerShell: LoopHandler, WorkerPort {
     func received(
         _ connection: ConnectionID, bytes: UnsafeMutableRawBufferPointer
     ) -> Int {
-        let worker: Worker = self.worker
+        unretainedWorker._withUnsafeGuaranteedRef { deliver(bytes, from: connection, to: $0) }
+    }
+
+    @inline(never)
+    private func deliver(
+        _ bytes: UnsafeMutableRawBufferPointer, from connection: ConnectionID, to worker: Worker
+    ) -> Int {
         beginTurn(worker)
         let slot = withLoop { $0.slot(of: connection) }
         // The process may have been stalled since the turn began.
@@ -409,8 +418,10 @@ final class WorkerShell: LoopHandler, WorkerPort {
         withLoop { worker.beginTurn(now: $0.now, wallTime: $0.wallTime) }
     }
 
-    func turnEnding() {
-        let worker: Worker = self.worker
+    func turnEnding() { unretainedWorker._withUnsafeGuaranteedRef { endTurn($0) } }
+
+    @inline(never)
+    private func endTurn(_ worker: Worker) {
         beginTurn(worker)
         let index = worker.address.worker
         if access.results.hasResults(for: index) || access.verdicts.hasResults(for: index) {

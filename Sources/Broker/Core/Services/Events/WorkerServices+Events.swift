@@ -315,8 +315,13 @@ extension WorkerServices {
     // MARK: Node events
 
     /// Reports changed tenant settings. Only the first worker of the node does this.
+    @inline(__always)
     func reportChangedSettings() {
-        guard address.worker == WorkerIndex(0) else { return }
+        if address.worker == WorkerIndex(0), tenants.hasSettingChanges { reportSettingChanges() }
+    }
+
+    @inline(never)
+    private func reportSettingChanges() {
         for change in tenants.takeSettingChanges() {
             let tenant = tenants.register(change.tenant) ?? TenantSlot(0)
             events.report(.settingsChanged, tenant) {

@@ -154,6 +154,8 @@ struct TenantRegistry: ~Copyable {
         return changed
     }
 
+    var hasSettingChanges: Bool { store.hasChanges(since: settingChangesSeen) }
+
     /// Returns the changes of settings that this worker has not reported yet.
     mutating func takeSettingChanges() -> [TenantChange] {
         store.takeChanges(since: &settingChangesSeen)
