@@ -183,9 +183,13 @@ package struct WakeUpPolicy {
 
     /// A window also ends when any worker starts or stops gathering, so that one `delay` holds for
     /// all of it.
+    @inline(__always)
     package func isReviewDue(at now: Instant, _ load: NodeLoad) -> Bool {
-        now >= windowEnd
-            || options.isAutomatic && isDelayed != load.gathering.isAnyGathering(at: now)
+        // The autoclosure of `||` would copy the whole policy in every turn.
+        if now >= windowEnd { return true }
+        guard options.isAutomatic else { return false }
+        let wasDelayed = isDelayed
+        return wasDelayed != load.gathering.isAnyGathering(at: now)
     }
 
     /// The interval between reads until the next review.
