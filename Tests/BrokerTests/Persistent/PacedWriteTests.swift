@@ -1,5 +1,6 @@
 import Base
 import MQTT
+import Policy
 import Simulation
 import Testing
 
@@ -105,6 +106,21 @@ struct PacedWriteTests {
         leaves.leave()
         node.keepBusy(for: 130)
         #expect(node.batches == before + 1)
+    }
+
+    @Test("QoS 0 for a session whose detach still waits is counted as dropped")
+    func missed() {
+        let node = Node()
+        let (stays, leaves) = (node.connect("stays"), node.connect("leaves"))
+        node.subscribe(leaves, to: "b")
+        leaves.leave()
+        node.keepBusy(for: 10)
+        for _ in 0..<5 { stays.publish("b", "missed") }
+        node.wait(.seconds(1))
+        let drops = node.rig.rigWorkers.map {
+            $0.worker.eventTotals.value(DropReason.offlineQoS0, of: .standard)
+        }
+        #expect(drops.reduce(0, +) == 5)
     }
 
     @Test("the detach that discards a will does not wait")

@@ -107,47 +107,63 @@ extension Deliverer {
                 return true
             }
         }
-        services.withSession(SessionRef(token: message.connectionToken)) { session in
-            guard session.pointee.ownerEpoch == message.ownerEpoch,
-                let stored = session.pointee.stored
-            else { return }
-            services.storageReads.end(session)
-            let isInOrder = stored.senders.recordPush(from: sender)
-            message.forEach { entry in
-                if entry.sequence == 0, !isInOrder {
-                    services.metrics[.deliveriesLost] &+= 1
-                    return true
-                }
-                guard stored.take(entry) else { return true }
-                if !entry.subscriptionIDs.isEmpty,
-                    let mark = DirectMark(identifiers: entry.subscriptionIDs),
-                    direct.takeCopy(mark, entry, stored, session)
-                {
-                    return session.pointee.phase != .closing
-                }
-                if MessageRecord.hasRetainFlag(entry.record), holdsForCheck(entry, stored, session)
-                {
-                    return session.pointee.phase != .closing
-                }
-                let isLarge = block == nil && entry.record.count >= WorkerLimits.sharedPayloadMin
-                let block =
-                    isLarge ? services.share(entry.record, session.pointee.tenant).block : block
-                defer { if isLarge { block?.release() } }
-                if let block, let download = makeDownload(entry, block, session) {
-                    stored.wait(WaitingPush(entry, nil, download))
-                    sendWaiting(stored, session)
-                    return session.pointee.phase != .closing
-                }
-                let isFirst = !stored.hasWaiting && !stored.isDownloading
-                if isFirst, push(entry, block, isWaiting: false, stored, session) {
-                    return session.pointee.phase != .closing
-                }
-                keep(entry, block, stored, session)
-                // That starts the review of its topic, if the entry waits for one.
-                if isFirst { sendWaiting(stored, session) }
+        guard let session = services.find(SessionRef(token: message.connectionToken)) else {
+            return countMissed(message)
+        }
+        guard session.pointee.ownerEpoch == message.ownerEpoch,
+            let stored = session.pointee.stored
+        else { return }
+        services.storageReads.end(session)
+        let isInOrder = stored.senders.recordPush(from: sender)
+        message.forEach { entry in
+            if entry.sequence == 0, !isInOrder {
+                services.metrics[.deliveriesLost] &+= 1
+                return true
+            }
+            guard stored.take(entry) else { return true }
+            if !entry.subscriptionIDs.isEmpty,
+                let mark = DirectMark(identifiers: entry.subscriptionIDs),
+                direct.takeCopy(mark, entry, stored, session)
+            {
                 return session.pointee.phase != .closing
             }
-            if stored.bytesPushed >= stored.bytesGranted { markAcknowledging(session) }
+            if MessageRecord.hasRetainFlag(entry.record), holdsForCheck(entry, stored, session) {
+                return session.pointee.phase != .closing
+            }
+            let isLarge = block == nil && entry.record.count >= WorkerLimits.sharedPayloadMin
+            let block =
+                isLarge ? services.share(entry.record, session.pointee.tenant).block : block
+            defer { if isLarge { block?.release() } }
+            if let block, let download = makeDownload(entry, block, session) {
+                stored.wait(WaitingPush(entry, nil, download))
+                sendWaiting(stored, session)
+                return session.pointee.phase != .closing
+            }
+            let isFirst = !stored.hasWaiting && !stored.isDownloading
+            if isFirst, push(entry, block, isWaiting: false, stored, session) {
+                return session.pointee.phase != .closing
+            }
+            keep(entry, block, stored, session)
+            // That starts the review of its topic, if the entry waits for one.
+            if isFirst { sendWaiting(stored, session) }
+            return session.pointee.phase != .closing
+        }
+        if stored.bytesPushed >= stored.bytesGranted { markAcknowledging(session) }
+    }
+
+    /// Counts the QoS 0 messages for a connection that has closed, which its inbox learns only from
+    /// the detach. The other entries are still in their queue.
+    @inline(never)
+    private func countMissed(_ message: PushedEntries) {
+        message.forEach { entry in
+            guard entry.sequence == 0,
+                let tenant = services.tenants.register(
+                    tenantOf: Message(record: entry.record, tenant: TenantSlot(0)))
+            else { return true }
+            services.countDrop(.offlineQoS0, kind: .storedDropped, tenant) {
+                services.record(tenant, []) { .session(.storedDropped(reason: .offlineQoS0)) }
+            }
+            return true
         }
     }
 
