@@ -98,7 +98,8 @@ extension RouteCache {
         tenant: UInt32, tenantName: UnsafeRawBufferPointer, topic: UnsafeRawBufferPointer,
         from ranges: LocalRouteRanges
     ) -> RoutePlan? {
-        matched.removeAll(keepingCapacity: true)
+        // For the usual one or two filters, `removeAll` takes several times as long.
+        while !matched.isEmpty { matched.removeLast() }
         guard ranges.findFilters(tenantName, topic, into: &matched) else { return nil }
         metrics.responses += 1
         guard let plan = sharedPlan(ranges) else { return nil }

@@ -24,13 +24,13 @@ package struct RouteCommandEncoder: ~Copyable {
     /// Adds a route, or replaces its token, incarnation and options. The addition is refused if it
     /// would give a group more than `membersMax` members.
     package mutating func add(_ route: Route, membersMax: UInt32 = .max) {
-        append(RouteChange(route, isAddition: true, membersMax: membersMax))
+        route.withItem(.add, membersMax: membersMax) { append($0) }
     }
 
     /// Removes a route if its token (transient receiver) or incarnation (persistent receiver) still
     /// matches.
     package mutating func remove(_ route: Route) {
-        append(RouteChange(route, isAddition: false))
+        route.withItem(.remove) { append($0) }
     }
 
     /// Invalidates every route of this node with this or an earlier epoch. The fence must be sent
@@ -43,11 +43,6 @@ package struct RouteCommandEncoder: ~Copyable {
         writer.truncate(to: 1)
         writer.append(bigEndian: UInt32(0))
         count = 0
-    }
-
-    private mutating func append(_ change: RouteChange) {
-        count += 1
-        change.append(to: &writer, commandAt: 0, total: count)
     }
 
     private mutating func append(_ item: RouteItem) {
