@@ -36,8 +36,6 @@ struct SubscribeWindowTests {
             _ = gateway.subscribe((0..<count).map { "site/\(number)/\($0)" }, qos: .atLeastOnce)
         }
         #expect(rig.settle { gateways.allSatisfy { !$0.responses.isEmpty } })
-        // The search for retained messages follows the last SUBACK.
-        #expect(rig.settle { rig.rig.rigWorkers[0].worker.load.operations == 0 })
         for gateway in gateways { gateway.cut() }
         var most = 0
         for _ in 0..<200 {

@@ -70,6 +70,16 @@ struct ReplayProbeTests {
         #expect(stage.subscribe(client, "next") == [.granted(.exactlyOnce)])
     }
 
+    @Test("a range on the client's own worker needs no query")
+    func ownWorker() throws {
+        let stage = try stage()
+        let home = stage.rig.rigWorkers.firstIndex { $0.worker.host.isLeading(.retain, at: []) }
+        let client = stage.client("subscriber", to: try #require(home))
+        subscribe(client, Self.filters, stage)
+        expect(Self.topics, at: client, stage)
+        #expect(queries(stage) == 0)
+    }
+
     @Test("wildcard filters in the same packet are replayed too")
     func wildcard() throws {
         let stage = try stage()

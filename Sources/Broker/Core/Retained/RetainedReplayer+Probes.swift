@@ -7,8 +7,8 @@ import Retain
 ///
 /// A probe follows the SUBACK, so a message that it does not find is delivered live.
 extension RetainedReplayer {
-    /// Sends one probe to each range that has enough of the filters. Returns the ascending
-    /// positions of the other filters.
+    /// Probes each range that has enough of the filters, or reads it if it is on this worker.
+    /// Returns the ascending positions of the filters that the caller must replay itself.
     func probe(
         _ entries: [SubscribeTask.Entry], _ holder: SubscribeTask, _ session: SessionHandle
     ) -> [Int] {
@@ -33,26 +33,41 @@ extension RetainedReplayer {
             }
         }
         for (range, positions) in groups {
-            let isSent =
-                positions.count >= ReplayProbe.topicsMin
-                && send(
-                    ReplayProbe(holder, entries, positions: positions, now: services.messageTime),
-                    to: range, session)
-            if !isSent { others += positions }
+            let probe = ReplayProbe(
+                holder, entries, positions: positions, now: services.messageTime)
+            others += search(range, for: probe, session)
         }
         return others.sorted()
     }
 
-    private func send(_ probe: ReplayProbe, to range: RangeID, _ session: SessionHandle) -> Bool {
+    /// Returns the positions that the caller must replay itself.
+    private func search(_ range: RangeID, for probe: ReplayProbe, _ session: SessionHandle) -> [Int]
+    {
+        guard probe.positions.count >= ReplayProbe.topicsMin,
+            let bounds = client.map.descriptor(range)?.bounds
+        else { return probe.positions }
+        guard let home = host.home(of: .retain, at: bounds.start), home.bounds == bounds,
+            let machine = home.machine as? RetainMachine
+        else { return send(probe, to: bounds, session) ? [] : probe.positions }
+        let tenant = services.tenants.name(of: session.pointee.tenant)
+        let candidates = probe.positions.filter {
+            machine.mayHold(topic: probe.entries[$0].filter, of: tenant)
+        }
+        reportEmpty(probe, except: candidates[...], session)
+        return candidates
+    }
+
+    private func send(_ probe: ReplayProbe, to bounds: KeyBounds, _ session: SessionHandle) -> Bool
+    {
         let tenant = session.pointee.tenant
         var query = ByteWriter()
         RetainProbe.begin(tenant: services.tenants.name(of: tenant), into: &query)
         for position in probe.positions {
             query.append(lengthPrefixed16: probe.entries[position].filter)
         }
-        guard query.count <= ReplayProbe.bytesMax, pageQueries.hasRoom(tenant),
-            let bounds = client.map.descriptor(range)?.bounds
-        else { return false }
+        guard query.count <= ReplayProbe.bytesMax, pageQueries.hasRoom(tenant) else {
+            return false
+        }
         var charge = pageQueries.charge(1 + query.count / ReplayProbe.bytesPerQuery, to: tenant)
         let isSent = services.sendQuery(.retain, bounds.start, query.array) { [self] in
             pageQueries.release(&charge)
@@ -96,8 +111,8 @@ extension RetainedReplayer {
             if candidates.first == position {
                 candidates.removeFirst()
             } else {
-                let entry = probe.entries[position]
-                reportMatches(0, of: entry.filter, entry.grantedQoS, session)
+                let qos = probe.entries[position].grantedQoS
+                reportMatches(0, of: probe.entries[position].filter, qos, session)
             }
         }
     }
