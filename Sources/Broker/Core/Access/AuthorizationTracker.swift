@@ -119,8 +119,8 @@ struct AuthorizationTracker: ~Copyable {
     /// Records that a session has loaded the current rules before the scan has reached it.
     mutating func markRefreshed(_ index: Int32) { refreshed.insert(index) }
 
-    /// Returns the next cell to check, or nil at the end of the scan. It passes over a bounded number
-    /// of cells whose sessions have none of the names.
+    /// Returns the next cell to check, or nil at the end of the scan. It passes over a bounded
+    /// number of cells whose sessions have none of the names.
     mutating func takeCell(cellCount: Int, _ tags: NameTags) -> Int? {
         guard hasCellsLeft(cellCount: cellCount) else { return nil }
         if let searchedNames {

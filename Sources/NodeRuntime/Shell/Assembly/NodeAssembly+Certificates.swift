@@ -44,8 +44,8 @@ extension NodeAssembly {
         }
     }
 
-    /// Disconnects the clients that the new contexts refuse, and reports the reload. A conflict with
-    /// `tenancy.map` is reported as a failure, so that it is corrected before a restart.
+    /// Disconnects the clients that the new contexts refuse, and reports the reload. A conflict
+    /// with `tenancy.map` is reported as a failure, so that it is corrected before a restart.
     private func applyCertificates(_ node: NodeHandle, conflict: TLSError?) -> NodeEvent {
         node.recheckCertificates()
         for warning in certificates.warnings { environment.log(.warning, warning) }
