@@ -309,7 +309,7 @@ final class DirectRouter {
     @inline(__always)
     private func recordBypass(of message: borrowing Message, _ plan: RoutePlan) {
         let publisher = message.publisherHash
-        guard plan.ownTokens.isEmpty, plan.addresses.isEmpty, !router.lines.contains(publisher)
+        guard plan.ownTokens.isEmpty, plan.addresses.isEmpty, !router.hasLine(publisher)
         else { return }
         services.input.wakeUps.recordBypass()
     }

@@ -29,6 +29,9 @@ extension PublishRouter {
         trackers[tracker].pointee.source?.publisher
     }
 
+    @inline(__always)
+    func hasLine(_ publisher: UInt64) -> Bool { lines.contains(publisher) }
+
     /// Makes a message wait until `resumeLine` is called for its publisher.
     @inline(never)
     func waitInLine(_ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin) {

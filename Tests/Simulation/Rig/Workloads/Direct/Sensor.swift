@@ -44,7 +44,7 @@ final class Sensor {
         actor.receive(world.now, &journal)
         if client.link == nil, !isSettled {
             recordWill(&journal)
-            if case .leaving = phase { return sleep(&random) }
+            if case .leaving = phase { return rest(&random) }
             return phase = .asleep(until: world.now + Self.retryTime)
         }
         switch phase {
@@ -89,14 +89,14 @@ final class Sensor {
         case 0 where world.isLoaded: connect(&random)
         case 0, 1:
             actor.cut()
-            sleep(&random)
+            rest(&random)
         default:
             client.leave()
             phase = .leaving
         }
     }
 
-    private func sleep(_ random: inout SeededRandom) {
+    private func rest(_ random: inout SeededRandom) {
         let span = random.chance(percent: 2) ? Self.longSleep : random.pick([0, 5, 40])
         phase = .asleep(until: world.now + span)
     }
