@@ -17,6 +17,7 @@ package final class TLSTicketKeys: Sendable {
         let mac: [UInt8]
     }
 
+    // The handshakes of all loops share it. OpenSSL never changes a fetched cipher.
     nonisolated(unsafe) private static let algorithm = EVP_CIPHER_fetch(nil, "AES-256-CBC", nil)
 
     private let secrets: TLSTicketSecrets
