@@ -19,12 +19,13 @@ struct TicketDecisionTests {
 
     private func server(
         trusting authorities: String? = nil, lists: [String] = [],
-        presenting files: TLSCertificateFiles? = nil
+        presenting files: TLSCertificateFiles? = nil, suites: String? = nil
     ) throws -> TLSContext {
         var options = TLSServerOptions(certificates: [files ?? serverFiles])
         options.clientCertificates = .required
         options.clientAuthorities = authorities ?? root.certificate
         options.revocationLists = lists
+        options.cipherSuites = suites
         return try TLSContext.server(options, ticketKeys: keys)
     }
 
@@ -120,6 +121,16 @@ struct TicketDecisionTests {
         let late = try connect(replaced, as: device)
         try #require(late.isEstablished)
         #expect(try !connect(server(lists: [list]), as: device, after: late).isEstablished)
+    }
+
+    @Test("a ticket for the hash of another cipher is replaced")
+    func otherHash() throws {
+        let device = try root.issue("device")
+        let first = try connect(server(suites: "TLS_AES_256_GCM_SHA384"), as: device)
+        let context = try server(suites: "TLS_AES_128_GCM_SHA256")
+        let second = try connect(context, as: device, after: first)
+        #expect(second.isEstablished && !isResumed(second))
+        #expect(try isResumed(connect(context, as: device, after: second)))
     }
 
     enum Change: CaseIterable {

@@ -121,14 +121,26 @@ enum TLSCallbacks {
             guard status == SSL_TICKET_SUCCESS || status == SSL_TICKET_SUCCESS_RENEW else {
                 return SSL_TICKET_RETURN_IGNORE_RENEW
             }
-            guard context(argument)?.trust?.mayResume(session) ?? true else {
-                return SSL_TICKET_RETURN_IGNORE_RENEW
-            }
+            guard hasUsableHash(session, for: connection),
+                context(argument)?.trust?.mayResume(session) ?? true
+            else { return SSL_TICKET_RETURN_IGNORE_RENEW }
             // A TLS 1.3 client may use each ticket only once (RFC 8446, C.4).
             let renews =
                 status == SSL_TICKET_SUCCESS_RENEW || SSL_version(connection) >= TLS1_3_VERSION
             return renews ? SSL_TICKET_RETURN_USE_RENEW : SSL_TICKET_RETURN_USE
         }
+
+    /// TLS 1.3 resumes only with the hash of the cipher that it has just chosen. OpenSSL checks that
+    /// too, but then issues no new ticket, so the client would keep offering the useless one.
+    private static func hasUsableHash(_ session: OpaquePointer?, for connection: OpaquePointer?)
+        -> Bool
+    {
+        guard SSL_version(connection) >= TLS1_3_VERSION,
+            let saved = SSL_SESSION_get0_cipher(session),
+            let chosen = SSL_get_pending_cipher(connection)
+        else { return true }
+        return SSL_CIPHER_get_handshake_digest(saved) == SSL_CIPHER_get_handshake_digest(chosen)
+    }
 
     /// Supplies the keys that encrypt and decrypt session tickets.
     static let ticketKey:
