@@ -130,8 +130,8 @@ enum TLSCallbacks {
             return renews ? SSL_TICKET_RETURN_USE_RENEW : SSL_TICKET_RETURN_USE
         }
 
-    /// TLS 1.3 resumes only with the hash of the cipher that it has just chosen. OpenSSL checks that
-    /// too, but then issues no new ticket, so the client would keep offering the useless one.
+    /// TLS 1.3 resumes only with the hash of the cipher that it has just chosen. OpenSSL checks
+    /// that too, but then issues no new ticket, so the client would keep offering the useless one.
     private static func hasUsableHash(_ session: OpaquePointer?, for connection: OpaquePointer?)
         -> Bool
     {
