@@ -24,7 +24,7 @@ NOT_IN_A_SUITE = {
     "core", "fuzz", "fuzz-files", "manual-check",
     # They measure, and are run by hand.
     "measure-streams", "measure-delayed", "backup-scaling", "callback-latency", "login-cost", "paging",
-    "bench-features",
+    "bench-features", "revocation-latency",
     "bench-targets", "cluster-costs", "failover", "elections", "digests", "simulate-coverage", "postgres-logins",
 }
 
