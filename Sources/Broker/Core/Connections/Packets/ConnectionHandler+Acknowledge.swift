@@ -75,10 +75,11 @@ extension ConnectionHandler {
     /// Returns false if the PUBACK is for an entry of the session's own queue.
     private func finishLeased(_ packetID: UInt16, isRefused: Bool, _ session: SessionHandle) -> Bool
     {
-        guard InboxLimits.leasedPacketIDs.contains(packetID), let stored = session.pointee.stored
-        else { return false }
+        guard InboxLimits.leasedPacketIDs.contains(packetID) else { return false }
         if groupHandler.finishLeased(packetID, isRefused: isRefused, session) { return true }
-        guard deliverer.direct.acknowledge(packetID, stored, session) else { return false }
+        guard let stored = session.pointee.stored,
+            deliverer.direct.acknowledge(packetID, stored, session)
+        else { return false }
         services.recordConfirmed(.puback, packetID, isRefused: isRefused, session)
         if isRefused { services.countRefused(.atLeastOnce, nil, session) }
         return true

@@ -25,7 +25,12 @@ struct ReceiverNames {
     }
 
     mutating func removeAll() {
-        if !bytes.isEmpty || !starts.isEmpty { self = ReceiverNames() }
+        if !starts.isEmpty {
+            self = ReceiverNames()
+        } else if !bytes.isEmpty {
+            // One long ID, such as a group's, is usually followed by another.
+            bytes.removeAll(keepingCapacity: true)
+        }
         (count, inlineCount) = (0, 0)
         inline = (0, 0, 0, 0, 0)
     }

@@ -75,8 +75,8 @@ final class GroupDiversion {
     /// Records that a message of `publisher` goes into the queue. The caller must count the insert
     /// in the returned round.
     func add(_ publisher: UInt64) -> Round {
-        let round = current ?? Round()
-        current = round
+        if current == nil { current = Round() }
+        let round = current.unsafelyUnwrapped
         round.publishers[Int(publisher >> 6 & 15)] |= 1 << (publisher & 63)
         if InboxKeys.isOrderedGroup(name.clientID) {
             if round.exactPublishers == nil { round.exactPublishers = [] }
