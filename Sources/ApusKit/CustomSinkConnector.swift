@@ -48,7 +48,7 @@ final class CustomSinkConnector: SinkConnector {
         guard result.withLock({ $0.take() }) != nil else { return timedOut }
         let batch = ConnectorBatch(
             sink: sink.name, partition: context.partition, options: options,
-            deliveries: messages.map { ApusNode.Delivery($0, of: sink.tenant) })
+            deliveries: messages.map { ApusNode.Delivery($0, of: $0.tenant ?? sink.homeTenant) })
         let task = Task { [custom, result, wakeup] in
             let outcome = await CustomSinkConnector.call(custom, batch)
             result.withLock { $0 = outcome }

@@ -26,7 +26,9 @@ package enum BuiltInConnectors {
                 filters: bridge.inbound?.mappings ?? [], needsNoLocal: bridge.needsNoLocal, context)
             let sink = MQTTSink(bridge, session)
             guard let inbound = bridge.inbound else { return sink }
-            return TwoWayBridge(sink, MQTTSource(inbound, if: nil, as: Republish(), session))
+            return TwoWayBridge(
+                sink,
+                MQTTSource(inbound, into: definition.tenant, if: nil, as: Republish(), session))
         case .republish, .custom:
             throw ConnectorFailure(
                 .configuration,
@@ -44,7 +46,9 @@ package enum BuiltInConnectors {
             let session = try RemoteSession(
                 remote, clientID: remote.clientID ?? context.remoteName(definition.name),
                 filters: topics.mappings, needsNoLocal: false, context)
-            return MQTTSource(topics, if: definition.condition, as: definition.publish, session)
+            return MQTTSource(
+                topics, into: definition.tenant, if: definition.condition, as: definition.publish,
+                session)
         }
     }
 }

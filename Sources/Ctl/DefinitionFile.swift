@@ -129,7 +129,7 @@ struct DefinitionFile {
         do {
             let definition = try ConnectorDefinition(
                 entry.role, name: entry.name, json: entry.json.encoded)
-            if let warning = definition.warning { notes.append("warning: " + warning) }
+            notes += definition.warnings.map { "warning: " + $0 }
         } catch {
             throw CtlError(.usage, "\(path): \(error)")
         }

@@ -40,7 +40,7 @@ package struct ConnectorStatusBody: ResponseBody {
         let restored: String? =
             record.isPausedByRestore && !record.isPaused
             ? "a restore has paused this \(record.role); see `apus ctl cluster resume`" : nil
-        let all: [String] = [parsed?.warning, restored].compactMap { $0 }
+        let all: [String] = (parsed?.warnings ?? []) + [restored].compactMap { $0 }
         warnings = all.nonEmpty
     }
 }

@@ -204,7 +204,8 @@ final class KafkaSource: SourceConnector {
             }
             expected[partition] = (next, false)
             if isAtEnd { continue }
-            let message = client.library.message(pointer)
+            var message = client.library.message(pointer)
+            message.tenant = definition.tenant
             bytes += record.len + record.key_len + message.properties.count
             if latest.skips(offset: record.offset, time: message.time, in: partition) { continue }
             batch.add(message, if: definition.condition, as: definition.publish)

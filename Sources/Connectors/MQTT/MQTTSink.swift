@@ -111,7 +111,7 @@ final class MQTTSink: SinkConnector {
         _ progress: inout BatchProgress
     ) {
         let last = batch[batch.startIndex + progress.started - 1]
-        lastSuspect = lastSuspect ?? last.id.sequence
+        lastSuspect = lastSuspect ?? last.position
         if sendsAlone, progress.pending > 0,
             let evidence = trial.recordClose(at: last, after: time, now: Deadline.now)
         {
@@ -130,7 +130,7 @@ final class MQTTSink: SinkConnector {
         guard let last = handled.last else { return }
         // All before the first rejection were accepted.
         trial.end(accepting: handled.prefix(result.rejections.first?.offset ?? .max))
-        if let lastSuspect, last.id.sequence >= lastSuspect { endSuspicion(wasRefusal: false) }
+        if let lastSuspect, last.position >= lastSuspect { endSuspicion(wasRefusal: false) }
     }
 
     private func endSuspicion(wasRefusal: Bool) {
@@ -147,7 +147,7 @@ final class MQTTSink: SinkConnector {
         let turnEnd = max(Deadline.now, nextSend) + Self.turnTime
         var deadline = session.deadline
         _ = socket.input.takeAcknowledgements()
-        order.beginBatch(at: batch.first?.id.sequence ?? 0, of: batch.first?.id.incarnation ?? 0)
+        order.beginBatch(at: batch.first?.position ?? 0, of: batch.first?.id.incarnation ?? 0)
         while true {
             let mayStart = progress.canStart && (progress.started == 0 || Deadline.now < turnEnd)
             guard mayStart || progress.pending > 0 else { return }
@@ -165,7 +165,7 @@ final class MQTTSink: SinkConnector {
                     let qos = start(message, encoder, &writer, &progress)
                     if qos == .atMostOnce { unacknowledged.append(progress.started - 1) }
                     if qos == .atLeastOnce, encoder.mayBeRefused {
-                        order.send(message.id.sequence, topic: topic)
+                        order.send(message.position, topic: topic)
                     }
                 }
             }
@@ -202,7 +202,7 @@ final class MQTTSink: SinkConnector {
         _ progress: inout BatchProgress
     ) -> QoS? {
         let offset = progress.start()
-        switch order.outcome(of: message.id.sequence) {
+        switch order.outcome(of: message.position) {
         case .accepted: progress.confirm(offset)
         case .overtaken(let reason):
             progress.reject(offset, reason + ", and accepted a later one of its topic")
@@ -223,18 +223,18 @@ final class MQTTSink: SinkConnector {
         for (packetID, code) in socket.input.takeAcknowledgements() {
             let offset = Int(packetID) - 1
             guard (0..<batch.count).contains(offset) else { continue }
-            let sequence = batch[batch.startIndex + offset].id.sequence
+            let position = batch[batch.startIndex + offset].position
             guard code.isFailure else {
-                order.accept(sequence, now: now)
+                order.accept(position, now: now)
                 progress.confirm(offset)
                 continue
             }
             let reason = "\(session.remote.address) refused a message: \(code.explanation)"
             if Self.messageFaults.contains(code) {
-                order.end(sequence)
+                order.end(position)
                 progress.reject(offset, reason, .refused)
             } else {
-                order.refuse(sequence, reason, now: now)
+                order.refuse(position, reason, now: now)
                 progress.fail(ConnectorFailure(.temporary, reason), at: offset)
             }
         }

@@ -1,19 +1,22 @@
 import Base
 import MQTT
+import Policy
 import Sinks
 
 /// The inbound direction of a bridge. The remote broker keeps a message until `commit`.
 final class MQTTSource: SourceConnector {
     private let topics: BridgedTopics
+    private let tenant: TenantName?
     private let condition: Condition?
     private let shape: Republish
     private let session: RemoteSession
 
     init(
-        _ topics: BridgedTopics, if condition: Condition?, as shape: Republish,
-        _ session: RemoteSession
+        _ topics: BridgedTopics, into tenant: TenantName?, if condition: Condition?,
+        as shape: Republish, _ session: RemoteSession
     ) {
         self.topics = topics
+        self.tenant = tenant
         self.condition = condition
         self.shape = shape
         self.session = session
@@ -39,6 +42,7 @@ final class MQTTSource: SourceConnector {
                 continue
             }
             message.topic = topics.mapping(for: message.topic).translate(message.topic)
+            message.tenant = tenant
             if let fault {
                 batch.rejected.append((message, fault))
             } else {

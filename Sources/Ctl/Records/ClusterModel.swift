@@ -141,7 +141,7 @@ struct ClusterModel {
             try SinkAdministration.requireRoom(for: connector, in: records, most: limit(\.sinksMax))
         }
         if let sink = try ConnectorDefinition(connector).sink, let source = sink.source {
-            let isNew = records.stream(source.stream, in: sink.tenant)?.record.createdAt == now
+            let isNew = records.stream(source.stream, in: sink.homeTenant)?.record.createdAt == now
             try SinkAdministration.checkSource(of: sink, in: records, isNew: isNew, now: now)
         }
     }

@@ -70,11 +70,12 @@ final class StreamFeeder {
         throws(QueueError) -> StoredStream
     {
         let name = sink.source?.stream ?? ""
-        guard let record = configuration.stream(name, in: sink.tenant)?.record, !record.isDeleted
+        guard let record = configuration.stream(name, in: sink.homeTenant)?.record,
+            !record.isDeleted
         else {
             throw QueueError(
                 .definitionInvalid,
-                "from.stream: tenant '\(sink.tenant)' has no stream '\(name)'; create it first")
+                "from.stream: tenant '\(sink.homeTenant)' has no stream '\(name)'; create it first")
         }
         return record
     }
@@ -165,7 +166,7 @@ final class StreamFeeder {
         unread.reset(run.channel)
         let (record, cursor) = try Self.open(sink, run.queue, run.epoch)
         var reader = StreamReader(
-            cursor, tenant: sink.tenant.bytes, filter: filters.count == 1 ? filters[0] : [],
+            cursor, tenant: sink.homeTenant.bytes, filter: filters.count == 1 ? filters[0] : [],
             isOwn: position.reads)
         let configuration = run.channel.configuration.snapshot
         if let (bounds, first) = try? Self.cursor(for: sink, in: configuration, run.channel),
@@ -239,7 +240,7 @@ final class StreamFeeder {
     {
         guard state.reader.cursor != state.stored else { return true }
         let insert = InboxCommand.insert(
-            InsertCommand(tenant: sink.tenant.bytes, messages: messages))
+            InsertCommand(tenant: sink.homeTenant.bytes, messages: messages))
         state.stored = try Self.propose(
             .advance(from: state.stored, insert: insert.encoded), state.reader.cursor, run.queue,
             run.epoch)

@@ -64,7 +64,10 @@ package enum ConnectorDefinition: Sendable {
     }
 
     /// What the operator should know about a valid definition.
-    package var warning: String? { sink?.destination.warning }
+    package var warnings: [String] { sink?.warnings ?? [] }
+
+    /// See `SinkDefinition.usesTenantField`.
+    package var usesTenantField: Bool { sink?.usesTenantField ?? source?.usesTenantField ?? false }
 
     /// See `SinkDefinition.completed`. A record that cannot be read counts as absent.
     package func completed(replacing old: StoredConnector?) throws(QueueError)
@@ -84,7 +87,7 @@ package enum ConnectorDefinition: Sendable {
         switch self {
         case .sink(let sink):
             StoredConnector(
-                .sink, name: sink.name, tenant: sink.tenant, number: number,
+                .sink, name: sink.name, tenant: sink.homeTenant, number: number,
                 partitions: sink.partitions, definition: sink.json)
         case .source(let source):
             StoredConnector(

@@ -53,8 +53,8 @@ package struct SinkPosition: Sendable {
 
     /// The stream that the sink reads, if it exists.
     package func stream(in configuration: StoredConfiguration) -> StoredStream? {
-        if let leaving { return leaving.stream(of: sink.tenant, in: configuration) }
-        let record = sink.source.flatMap { configuration.stream($0.stream, in: sink.tenant) }?
+        if let leaving { return leaving.stream(of: sink.homeTenant, in: configuration) }
+        let record = sink.source.flatMap { configuration.stream($0.stream, in: sink.homeTenant) }?
             .record
         return record?.isDeleted == false ? record : nil
     }

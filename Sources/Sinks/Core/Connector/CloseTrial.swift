@@ -23,7 +23,7 @@ package struct CloseTrial {
     private var hasBroken = false
     private var refusedAt: Instant?
     /// The message on trial, its closes, and the longest time that one of them took.
-    private var sequence: UInt64 = 0
+    private var position: UInt64 = 0
     private var closes = 0
     private var longest = Duration.zero
     /// The size of the largest accepted message in bytes, or 0.
@@ -44,7 +44,7 @@ package struct CloseTrial {
     package mutating func recordClose(at message: SinkMessage, after time: Duration, now: Instant)
         -> Blame.Evidence?
     {
-        if !isOngoing || message.id.sequence != sequence { begin(message.id.sequence, now: now) }
+        if !isOngoing || message.position != position { begin(message.position, now: now) }
         if idleTime == .zero { longest = max(longest, time) }
         closes += 1
         guard closes >= standard.closes else { return nil }
@@ -71,7 +71,7 @@ package struct CloseTrial {
         for index in messages.indices {
             largestAccepted = max(largestAccepted, Self.size(of: messages[index]))
         }
-        if isOngoing, messages.first?.id.sequence == sequence { hasBroken = true }
+        if isOngoing, messages.first?.position == position { hasBroken = true }
         closes = 0
     }
 
@@ -80,8 +80,8 @@ package struct CloseTrial {
         message.topic.count + message.payload.count
     }
 
-    private mutating func begin(_ sequence: UInt64, now: Instant) {
-        self.sequence = sequence
+    private mutating func begin(_ position: UInt64, now: Instant) {
+        self.position = position
         closes = 0
         longest = .zero
         let isRefusing = refusedAt.map { now - $0 < Self.refusalMemory } ?? false

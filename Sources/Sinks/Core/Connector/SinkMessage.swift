@@ -1,5 +1,6 @@
 import Base
 import MQTT
+import Policy
 
 /// A message on its way to a destination, or from a source. It owns its bytes.
 package struct SinkMessage: Sendable {
@@ -12,6 +13,8 @@ package struct SinkMessage: Sendable {
         package var incarnation: UInt64 = 0
         package var partition = 0
         package var sequence: UInt64 = 0
+        /// Set only in a sink for all tenants, where two queues can share the other parts.
+        package var tenant: TenantName?
 
         package var description: String { String(lossy: ByteWriter.collect(write)) }
 
@@ -24,10 +27,15 @@ package struct SinkMessage: Sendable {
             writer.append(decimal: UInt64(clamping: partition))
             writer.append(ascii: "-")
             writer.append(decimal: sequence)
+            guard let tenant else { return }
+            writer.append(ascii: "-")
+            writer.append(tenant.bytes)
         }
     }
 
     package var id = ID()
+    /// What templates and conditions read as `tenant`, in any sink or source.
+    package var tenant: TenantName?
     package var topic: [UInt8]
     package var payload: [UInt8]
     /// The publisher.
@@ -47,6 +55,15 @@ package struct SinkMessage: Sendable {
     package init(topic: [UInt8], payload: [UInt8]) {
         self.topic = topic
         self.payload = payload
+    }
+
+    private var positionAmongTenants: UInt64?
+
+    /// Identifies and orders the messages that one connector gets. It is the sequence number,
+    /// unless the partition reads the queues of several tenants.
+    package var position: UInt64 {
+        get { positionAmongTenants ?? id.sequence }
+        set { positionAmongTenants = newValue }
     }
 
     /// The milliseconds from `id.time` to `time`: see `MessageRecordFields.wallOffset`.

@@ -10,6 +10,10 @@ protocol DestinationKind {
     var addresses: [RemoteAddress] { get }
     /// A risk of the definition that does not forbid it.
     var warning: String? { get }
+    /// All that the definition has for this destination.
+    var templates: [Template] { get }
+    /// Whether a sink for all tenants sends the tenant without any template that names it.
+    var addsTenant: Bool { get }
 
     /// What would be sent for a message.
     func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member]
@@ -19,6 +23,7 @@ extension DestinationKind {
     static var batchDelay: Duration { .milliseconds(10) }
     var addresses: [RemoteAddress] { [] }
     var warning: String? { nil }
+    var addsTenant: Bool { false }
 }
 
 extension SinkMessage {

@@ -44,7 +44,9 @@ package struct HTTPDestination: Sendable {
                 "url", "method", "format", "body", "headers", "tls", "proxy", "tokenFile",
                 "basicAuthFile", "headersFile", "secretFile", "timeout", "forEach", "syntax",
             ])
-        let target = try reader.required("url", example: "https://example.org/in", Self.url)
+        let target = try reader.required("url", example: "https://example.org/in") {
+            text throws(DefinitionError) in try Self.url(text, mixesTenants: sink.hasAllTenants)
+        }
         (origin, url) = target
         rows = try reader.value("forEach", RowList.init)
         let hasRows = rows != nil
@@ -123,8 +125,11 @@ package struct HTTPDestination: Sendable {
         }.map { $0[1] }
     }
 
-    private static func url(_ text: String) throws(DefinitionError) -> (String, Template) {
+    private static func url(_ text: String, mixesTenants: Bool) throws(DefinitionError)
+        -> (String, Template)
+    {
         var template = try Template(text)
+        if mixesTenants { try template.requireDistinctTenants(in: .url) }
         let start = String(lossy: template.start).lowercased()
         guard let scheme = ["http://", "https://"].first(where: start.hasPrefix) else {
             throw DefinitionError("is not an HTTP URL", "begin it with http:// or https://")
@@ -187,6 +192,10 @@ extension HTTPDestination: DestinationKind {
     static let field = "http"
     var summary: String { origin }
     var warning: String? { body?.warning }
+    var templates: [Template] {
+        [url, body?.source, rows?.template].compactMap { $0 } + headers.map(\.value)
+    }
+    var addsTenant: Bool { body == nil && format != .single }
 
     var addresses: [RemoteAddress] {
         let authority = String(origin.split(separator: "/").last ?? "")

@@ -1,3 +1,5 @@
+import Policy
+
 /// The `kafka` of a sink.
 package struct KafkaDestination: Sendable {
     package let cluster: KafkaCluster
@@ -19,9 +21,14 @@ package struct KafkaDestination: Sendable {
             text throws(DefinitionError) in
             let template = try Template(text)
             _ = try KafkaCluster.name(String(lossy: template.sample("x")))
+            if sink.hasAllTenants { try template.requireDistinctTenants(in: .kafkaTopic) }
             return (text, template.isConstant ? nil : template)
         }
-        key = try reader.value("key", Template.payload)
+        key = try reader.value("key") { text throws(DefinitionError) in
+            let template = try Template.payload(text)
+            if sink.hasAllTenants { try template.requireDistinctTenants(in: .kafkaKey) }
+            return template
+        }
         value = try reader.value("value", Template.payload)
         compression =
             try reader.choice("compression", ["none", "gzip", "snappy", "lz4", "zstd"]) ?? "none"
@@ -45,11 +52,17 @@ package struct KafkaDestination: Sendable {
     package func record(
         for message: SinkMessage
     ) throws(TemplateError) -> (key: [UInt8]?, value: [UInt8]) {
-        if key == nil, value == nil { return (message.topic, message.payload) }
+        if key == nil, value == nil { return (Self.defaultKey(message), message.payload) }
         var fields = MessageFields(message)
         let bytes = try value?.render(&fields) ?? message.payload
         try fields.checkResult()
-        return (key == nil ? message.topic : try key?.renderNullable(&fields), bytes)
+        return (key == nil ? Self.defaultKey(message) : try key?.renderNullable(&fields), bytes)
+    }
+
+    /// Compaction keeps one record for each key, so tenants must not share keys.
+    private static func defaultKey(_ message: SinkMessage) -> [UInt8] {
+        guard let tenant = message.id.tenant else { return message.topic }
+        return tenant.bytes + [UInt8(ascii: "/")] + message.topic
     }
 }
 
@@ -58,6 +71,8 @@ extension KafkaDestination: DestinationKind {
 
     var addresses: [RemoteAddress] { cluster.addresses }
     var summary: String { "\(cluster.servers)/\(topic)" }
+    var templates: [Template] { [topicTemplate, key, value].compactMap { $0 } }
+    var addsTenant: Bool { key == nil }
     /// A batch takes a round trip for each of a broker's partitions, so it has to be large.
     /// Two batches fit into `InboxLimits.packetIDWindow`, beyond which no entry is read.
     var defaultBatch: SinkDefinition.Batch {

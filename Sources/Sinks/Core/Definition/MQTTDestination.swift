@@ -35,7 +35,7 @@ package struct MQTTDestination: Sendable {
         if reader["topic"] != nil { try reader.refuse(BridgedTopics.fields, with: "topic") }
         remote = try RemoteBroker(reader)
         outbound = try BridgedTopics(topics, .outbound, reader)
-        shape = try Republish(reader)
+        shape = try Republish(reader, mixesTenants: sink.hasAllTenants)
         routes = [(outbound, shape)]
         receiveMaximum = try reader.number("receiveMaximum", in: 1...65_535)
         maximumPacketSize = try reader.size("maximumPacketSize", in: 16...(256 << 20)) ?? 256 << 20
@@ -117,6 +117,7 @@ extension MQTTDestination: DestinationKind {
     static let field = "mqtt"
     var summary: String { remote.address.description }
     var addresses: [RemoteAddress] { [remote.address] }
+    var templates: [Template] { shape.templates }
     var defaultBatch: SinkDefinition.Batch { .init(delay: .zero) }
 
     func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member] {

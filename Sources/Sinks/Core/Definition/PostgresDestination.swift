@@ -30,7 +30,9 @@ package struct PostgresDestination: Sendable {
         if try reader.one(of: ["table", "statement"]) == "table" {
             statement = try SQLStatement(
                 insertingInto: reader.required("table", example: "messages", SQLStatement.table),
-                columns: reader.object("columns", nil), rows: rows)
+                columns: reader.object("columns", nil),
+                defaults: SQLStatement.defaultColumns + (sink.hasAllTenants ? ["tenant"] : []),
+                rows: rows)
         } else {
             try reader.refuse(["columns"], with: "statement")
             statement = try reader.required("statement", example: "INSERT …") {
@@ -54,6 +56,7 @@ package struct PostgresDestination: Sendable {
 extension PostgresDestination: DestinationKind {
     static let field = "postgres"
     var summary: String { addresses.map(\.description).joined(separator: ",") + "/\(database)" }
+    var templates: [Template] { statement.templates }
     var defaultBatch: SinkDefinition.Batch { .init(delay: Self.batchDelay) }
 
     func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member] {

@@ -1,4 +1,5 @@
 import MQTT
+import Policy
 
 /// Gives a message another topic, payload or retain flag. What is not set stays as it is.
 package struct Republish: Sendable {
@@ -7,12 +8,35 @@ package struct Republish: Sendable {
     private var topic: Template?
     private var payload: Template?
     private var retain: Bool?
+    /// Where a sink for all tenants publishes. Any other sink or source stays in its own tenant.
+    package private(set) var tenant: TenantName?
 
     /// Changes nothing.
     package init() {}
 
-    init(_ reader: DefinitionReader) throws(DefinitionError) {
-        topic = try reader.value("topic", Template.topic)
+    /// The `republish` of a sink.
+    init(in sink: DefinitionReader) throws(DefinitionError) {
+        let reader = try sink.object("republish", ["tenant"] + Self.fields)
+        guard reader["topic"] != nil else {
+            let example = sink.hasAllTenants ? "${tenant}/${topic}" : "alerts/${topic}"
+            throw reader.missing("topic", example: example)
+        }
+        try self.init(reader, mixesTenants: sink.hasAllTenants)
+        if sink.hasAllTenants {
+            tenant = try reader.required("tenant", example: "platform", DefinitionReader.name)
+        } else if reader["tenant"] != nil {
+            throw reader.error(
+                "tenant", "is only for a sink for all tenants", #"remove it, or set tenant: "*""#)
+        }
+    }
+
+    /// With `mixesTenants`, the messages come from all tenants.
+    init(_ reader: DefinitionReader, mixesTenants: Bool = false) throws(DefinitionError) {
+        topic = try reader.value("topic") { text throws(DefinitionError) in
+            let template = try Template.topic(text)
+            if mixesTenants { try template.requireDistinctTenants(in: .topic) }
+            return template
+        }
         payload = try reader.value("payload", Template.payload)
         retain = try reader.flag("retain")
     }
@@ -50,7 +74,8 @@ package struct Republish: Sendable {
 
 extension Republish: DestinationKind {
     static let field = "republish"
-    var summary: String { "this cluster" }
+    var summary: String { tenant.map { "tenant \($0)" } ?? "this cluster" }
+    var templates: [Template] { [topic, payload].compactMap { $0 } }
     var defaultBatch: SinkDefinition.Batch { .init(delay: .zero) }
 
     func preview(_ message: SinkMessage) throws(TemplateError) -> [JSONText.Member] {

@@ -4,7 +4,11 @@ import Policy
 extension SinkDefinition {
     /// What the sink would do with a message, as a JSON object. It has `matches`, and one of
     /// `reason` (why not), `error` (why it would be a dead letter) and `output`. Nothing is sent.
-    package func preview(_ message: SinkMessage) -> [UInt8] {
+    /// Only a sink for all tenants regards the tenant of the `sample`.
+    package func preview(_ sample: SinkMessage) -> [UInt8] {
+        var message = sample
+        message.tenant = tenant ?? sample.tenant ?? .standard
+        if tenant == nil { message.id.tenant = message.tenant }
         func result(matches: Bool, _ name: String, _ json: String) -> [UInt8] {
             Array(JSONText.object([("matches", "\(matches)"), (name, json)]).utf8)
         }

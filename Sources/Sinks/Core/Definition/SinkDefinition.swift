@@ -60,7 +60,8 @@ package struct SinkDefinition: Sendable {
     private static let blockAfterMax = 1_000_000_000
 
     package let name: String
-    package let tenant: TenantName
+    /// Nil in a sink for all tenants.
+    package let tenant: TenantName?
     package private(set) var topics: [String]
     package private(set) var source: StreamSource?
     package let partitions: Int
@@ -94,7 +95,7 @@ package struct SinkDefinition: Sendable {
             name: name, json: json, fields: fields + QueueLimit.fields + SinkDestination.kinds)
         self.name = name
         self.json = reader.json
-        tenant = try reader.value("tenant", DefinitionReader.name) ?? .standard
+        tenant = try Self.tenant(of: reader)
         source = try StreamSource(reader)
         topics =
             try source?.isFiltered == false
@@ -132,7 +133,7 @@ package struct SinkDefinition: Sendable {
     /// Whether a node adds `retained` when it stores this definition. The parser has no such
     /// default, because it would change the stored definitions that lack the field.
     package var leavesRetainedOpen: Bool {
-        if case .mqtt = destination { retained == nil && source == nil } else { false }
+        bridge != nil && retained == nil && source == nil && tenant != nil
     }
 
     /// The definition to store. A new bridge gets `retained: true`, and a replaced one keeps the
@@ -212,7 +213,7 @@ package struct SinkDefinition: Sendable {
     /// An error if another bridge would return this one's messages to it, without `apus-via`.
     package func loop(through other: SinkDefinition) -> DefinitionError? {
         guard case .mqtt(let own) = destination, case .mqtt(let back) = other.destination,
-            tenant == other.tenant, own.remote.address == back.remote.address,
+            other.tenant.map(serves) == true, own.remote.address == back.remote.address,
             !own.remote.mayUseVersion5 || !back.remote.mayUseVersion5, let inbound = back.inbound,
             own.outbound.feeds(inbound), inbound.feeds(own.outbound)
         else { return nil }

@@ -16,12 +16,7 @@ package indirect enum SinkDestination: Sendable {
         case "mqtt": self = .mqtt(try MQTTDestination(in: sink, topics: topics))
         case "kafka": self = .kafka(try KafkaDestination(in: sink))
         case "postgres": self = .postgres(try PostgresDestination(in: sink))
-        case "republish":
-            let reader = try sink.object("republish", Republish.fields)
-            guard reader["topic"] != nil else {
-                throw reader.missing("topic", example: "alerts/${topic}")
-            }
-            self = .republish(try Republish(reader))
+        case "republish": self = .republish(try Republish(in: sink))
         default:
             let reader = try sink.object("custom", ["name", "options"])
             let name = try reader.required("name", example: "archive", DefinitionReader.name)
@@ -46,13 +41,14 @@ package indirect enum SinkDestination: Sendable {
     package var kind: String { type(of: described).field }
     package var summary: String { described.summary }
     package var addresses: [RemoteAddress] { described.addresses }
-    package var warning: String? { described.warning }
     var defaultBatch: SinkDefinition.Batch { described.defaultBatch }
 }
 
 private struct CustomDestination: DestinationKind {
     static let field = "custom"
     let summary: String
+    var templates: [Template] { [] }
+    var addsTenant: Bool { true }
     var defaultBatch: SinkDefinition.Batch { .init(delay: Self.batchDelay) }
 
     func preview(_ message: SinkMessage) -> [JSONText.Member] { message.preview }

@@ -47,6 +47,9 @@ package struct SourceDefinition: Sendable {
             fields: ["tenant", "topics", "where", "publish", "deadLetters", "mqtt", "kafka"])
         self.name = name
         self.json = reader.json
+        guard !reader.hasAllTenants else {
+            throw reader.error("tenant", #"cannot be "*" in a source"#, "name one tenant")
+        }
         tenant = try reader.value("tenant", DefinitionReader.name) ?? .standard
         deadLetters = try .init(reader.object("deadLetters", SinkDefinition.QueueLimit.fields))
         condition = try reader.value("where", Condition.init)
@@ -66,9 +69,14 @@ package struct SourceDefinition: Sendable {
         }
     }
 
+    /// See `SinkDefinition.usesTenantField`.
+    package var usesTenantField: Bool {
+        condition?.uses(.tenant) == true || publish.templates.contains { $0.uses(.tenant) }
+    }
+
     /// Whether the source reads what an MQTT sink writes, and publishes it where the sink reads.
     package func returnsMessages(of sink: SinkDefinition) -> Bool {
-        guard tenant == sink.tenant, case .mqtt(let bridge) = sink.destination,
+        guard sink.serves(tenant), case .mqtt(let bridge) = sink.destination,
             case .mqtt(let remote, let inbound) = origin
         else { return false }
         return remote.address == bridge.remote.address && publish.keepsTopic

@@ -16,6 +16,8 @@ struct BodyTemplate: Sendable {
         "s": 1_000_000_000, "second": 1_000_000_000, "m": 60_000_000_000, "h": 3_600_000_000_000,
     ]
 
+    /// Without escaping.
+    let source: Template
     private let form: Form
     private let isLines: Bool
     /// Set if a value could change the structure of the body.
@@ -25,6 +27,7 @@ struct BodyTemplate: Sendable {
     init(_ template: Template, _ format: HTTPDestination.Format, _ syntax: BodySyntax?, url: String)
         throws(DefinitionError)
     {
+        source = template
         isLines = format == .lines
         let precision = url.split { $0 == "?" || $0 == "&" }.first { $0.hasPrefix("precision=") }
         let unit = precision.flatMap { Self.units[$0.dropFirst("precision=".count)] } ?? 1

@@ -35,6 +35,18 @@ package struct Condition: Sendable {
         return Self.holds(root, &fields)
     }
 
+    func uses(_ field: MessageField) -> Bool { Self.uses(root, field) }
+
+    private static func uses(_ test: Test, _ field: MessageField) -> Bool {
+        switch test {
+        case .any(let tests), .all(let tests): tests.contains { uses($0, field) }
+        case .not(let test): uses(test, field)
+        case .exists(let operand), .matches(let operand, _), .contains(let operand, _):
+            operand.uses(field)
+        case .compare(let operand, _, let others): ([operand] + others).contains { $0.uses(field) }
+        }
+    }
+
     private static func holds(_ test: Test, _ fields: inout MessageFields) -> Bool {
         switch test {
         case .any(let tests): return tests.contains { holds($0, &fields) }

@@ -19,6 +19,18 @@ indirect enum Expression: Sendable {
         return if case .field(let field) = self { field } else { nil }
     }
 
+    func uses(_ wanted: MessageField) -> Bool {
+        switch self {
+        case .field(let field): field == wanted
+        case .literal: false
+        case .fallback(let left, let right), .arithmetic(let left, _, let right):
+            left.uses(wanted) || right.uses(wanted)
+        case .choice(let condition, let yes, let no):
+            condition.uses(wanted) || yes.uses(wanted) || no.uses(wanted)
+        case .call(_, let arguments): arguments.contains { $0.uses(wanted) }
+        }
+    }
+
     func value(_ fields: inout MessageFields) -> FieldValue? {
         switch self {
         case .field(let field): return fields.value(of: field)

@@ -1,4 +1,5 @@
 import Base
+import Policy
 
 /// Builds one request of an HTTP sink from consecutive messages with the same URL and headers.
 package struct HTTPBatch: ~Copyable {
@@ -93,6 +94,10 @@ package struct HTTPBatch: ~Copyable {
     private static func writeObject(_ message: SinkMessage, to body: inout ByteWriter) {
         body.append(ascii: #"{"id":""#)
         message.id.write(to: &body)
+        if let tenant = message.id.tenant {
+            body.append(ascii: #"","tenant":""#)
+            tenant.bytes.withUnsafeBytes { body.append(escapedForJSON: $0) }
+        }
         body.append(ascii: #"","topic":""#)
         message.topic.withUnsafeBytes { body.append(escapedForJSON: $0) }
         body.append(ascii: #"","time":""#)

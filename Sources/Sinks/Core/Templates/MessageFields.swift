@@ -1,5 +1,6 @@
 import Base
 import MQTT
+import Policy
 
 /// A part of a message that a template or a condition can name.
 enum MessageField: Hashable, Sendable {
@@ -9,7 +10,7 @@ enum MessageField: Hashable, Sendable {
         case item(Int)
     }
 
-    case topic, clientID, id, qos, retain, key, contentType, responseTopic
+    case tenant, topic, clientID, id, qos, retain, key, contentType, responseTopic
     case time, timeSeconds, timeMilliseconds, timeNanoseconds
     case payload, payloadBase64
     /// Counted from 0.
@@ -28,8 +29,14 @@ enum MessageField: Hashable, Sendable {
         "clientID": .clientID, "id": .id, "time": .time, "timeSeconds": .timeSeconds,
         "timeMilliseconds": .timeMilliseconds, "timeNanoseconds": .timeNanoseconds, "qos": .qos,
         "retain": .retain, "contentType": .contentType, "responseTopic": .responseTopic,
-        "key": .key,
+        "key": .key, "tenant": .tenant,
     ]
+
+    /// Whether the value is a topic or the end of one, and so may have several levels.
+    var isTopic: Bool {
+        if case .levels = self { return true }
+        return [.topic, .responseTopic, .key].contains(self)
+    }
 }
 
 /// Looks up the fields of one message. It validates the payload as JSON at most once.
@@ -126,6 +133,7 @@ package struct MessageFields {
 
     private mutating func lookUp(_ field: MessageField) -> FieldValue? {
         switch field {
+        case .tenant: message.tenant.map { FieldValue(.text, $0.bytes) }
         case .topic: FieldValue(.text, message.topic)
         case .clientID: FieldValue(.text, message.clientID)
         case .id: FieldValue(.text, ByteWriter.collect(message.id.write))

@@ -1,19 +1,18 @@
 /// The `forEach` of a destination: an array in the message, each element of which becomes one row.
 struct RowList: Sendable {
-    private let expression: Expression
+    let template: Template
 
     /// The expression may stand in `${…}`.
     init(_ text: String) throws(DefinitionError) {
-        let template = try Template(text.hasPrefix("${") ? text : "${\(text)}")
+        template = try Template(text.hasPrefix("${") ? text : "${\(text)}")
         guard template.isSingleField else {
             throw DefinitionError("is not one expression", "write it like payload.readings")
         }
-        expression = template.placeholders[0].expression
     }
 
     /// Null has no elements.
     func elements(_ fields: inout MessageFields) throws(TemplateError) -> [FieldValue] {
-        guard let list = expression.value(&fields)?.parsed,
+        guard let list = template.placeholders[0].expression.value(&fields)?.parsed,
             list.kind == .array || list.kind == .null
         else {
             throw TemplateError(

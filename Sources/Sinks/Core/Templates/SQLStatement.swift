@@ -1,6 +1,6 @@
 /// A statement for PostgreSQL. Its text is fixed, and every value is a bound parameter.
 package struct SQLStatement: Sendable {
-    private static let defaultColumns = ["id", "topic", "time", "payload"]
+    static let defaultColumns = ["id", "topic", "time", "payload"]
 
     /// With `$1`, `$2` and so on.
     package private(set) var text = ""
@@ -27,9 +27,10 @@ package struct SQLStatement: Sendable {
         text += String(lossy: template.suffix)
     }
 
-    init(insertingInto table: String, columns: DefinitionReader, rows: RowList?)
-        throws(DefinitionError)
-    {
+    /// Without `columns`, each of the `defaults` gets the message's field of the same name.
+    init(
+        insertingInto table: String, columns: DefinitionReader, defaults: [String], rows: RowList?
+    ) throws(DefinitionError) {
         self.rows = rows
         for name in columns.names {
             parameters.append(
@@ -40,7 +41,7 @@ package struct SQLStatement: Sendable {
                 throw columns.error(name, "is not the name of a column", "use 1 to 63 bytes")
             }
         }
-        let names = parameters.isEmpty ? Self.defaultColumns : columns.names
+        let names = parameters.isEmpty ? defaults : columns.names
         if parameters.isEmpty {
             for name in names { parameters.append(try Template("${\(name)}")) }
         }
@@ -50,6 +51,7 @@ package struct SQLStatement: Sendable {
     }
 
     package var parameterCount: Int { parameters.count }
+    var templates: [Template] { parameters + [rows?.template].compactMap { $0 } }
 
     /// The text that inserts several rows at once. Nil unless this is a plain INSERT of its
     /// parameters, because another statement may depend on the rows before it.

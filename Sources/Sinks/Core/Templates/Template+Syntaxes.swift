@@ -44,10 +44,8 @@ extension Template {
             throw DefinitionError(problem, "write a topic such as alerts/${topic[1]}")
         }
         if template.isSingleField { return template }
-        for (index, placeholder) in template.placeholders.enumerated() {
-            let field = placeholder.expression.field
-            if case .levels = field { continue }
-            if [.topic, .responseTopic, .key].contains(field) { continue }
+        for (index, placeholder) in template.placeholders.enumerated()
+        where placeholder.expression.field?.isTopic != true {
             template.placeholders[index].escaping = .topicLevel
         }
         return template
