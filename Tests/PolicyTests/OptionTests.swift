@@ -316,6 +316,12 @@ struct OptionTests {
         #expect(ConfigurationPages.changes(from: new, to: new).isEmpty)
     }
 
+    @Test("every option that is listed for tuning exists")
+    func tuningNames() {
+        let names = OptionTable.rows.map(\.name) + Self.listenerNames
+        #expect(OptionTable.tuningNames.subtracting(names).isEmpty)
+    }
+
     @Test("Docs/Reference/CONFIGURATION.md matches the page generated from the option tables")
     func reference() throws {
         let url = URL(fileURLWithPath: #filePath).deletingLastPathComponent()

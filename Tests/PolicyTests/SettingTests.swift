@@ -67,6 +67,12 @@ struct SettingTests {
         #expect(Set(SettingTable.rows.map(\.number)).count == SettingTable.rows.count)
     }
 
+    @Test("every setting is in exactly one group")
+    func everySettingHasGroup() {
+        let grouped = SettingGroup.all.flatMap(\.rows).map(\.name)
+        #expect(grouped.sorted() == SettingTable.rows.map(\.name).sorted())
+    }
+
     @Test("the defaults are consistent and within their allowed ranges")
     func defaultsAreSound() {
         #expect(TenantSettings.standard.contradictions.isEmpty)

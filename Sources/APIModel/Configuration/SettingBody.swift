@@ -22,7 +22,7 @@ package struct SettingBody: ResponseBody {
             }
         name = row.name
         self.group = group
-        description = row.meaning
+        description = row.conditionalDefault.map { "\(row.meaning) Default: \($0)." } ?? row.meaning
         self.type = type
         valid = row.validText
         applies = row.effect.explanation

@@ -126,7 +126,9 @@ package enum ConfigurationPages {
 
             ## Options
 
-            \(table(OptionTable.rows, standard))
+            The [options for tuning](#options-for-tuning) are at the end of this page.
+
+            \(table(OptionTable.rows, standard, forTuning: false))
             ## Listeners
 
             These options go under `listeners.NAME`. If the name is also a kind, an address is
@@ -135,7 +137,7 @@ package enum ConfigurationPages {
             the configured listeners. Otherwise only the configured listeners start, so add `http`
             for the web console, `apus ctl` and health checks.
 
-            \(table(OptionTable.listenerRows, listener))
+            \(table(OptionTable.listenerRows, listener, forTuning: false))
             ## Settings of tenants
 
             Put settings under `tenantDefaults` for all tenants, or under `tenants.NAME` for one.
@@ -143,17 +145,29 @@ package enum ConfigurationPages {
             counts as configured and uses the defaults.
 
             \(SettingTable.reference)
+            ## Options for tuning
+
+            The defaults of these options suit most nodes. Measure before you change one.
+
+            \(table(OptionTable.rows, standard, forTuning: true))
+            These go under `listeners.NAME`:
+
+            \(table(OptionTable.listenerRows, listener, forTuning: true))
             """
     }
 
-    private static func table<Root>(_ rows: [OptionRow<Root>], _ root: Root) -> String {
+    private static func table<Root>(
+        _ rows: [OptionRow<Root>], _ root: Root, forTuning: Bool
+    ) -> String {
         var page =
             "| Option | Default | Valid values | Applied on | Description "
             + "|\n|---|---|---|---|---|\n"
-        for row in rows {
+        for row in rows where OptionTable.tuningNames.contains(row.name) == forTuning {
             let value = row.read(root)
-            let text = value.isEmpty ? "" : "`\(value.text)`"
-            page += "| `\(row.name)` | \(text) | \(row.valid) | \(row.change.rawValue) "
+            let text = row.conditionalDefault ?? (value.isEmpty ? "" : "`\(value.text)`")
+            let valid = row.valid.replacing(OptionTable.sizeUnits, with: "")
+                .replacing(OptionTable.durationUnits, with: "")
+            page += "| `\(row.name)` | \(text) | \(valid) | \(row.change.rawValue) "
             page += "| \(row.reason) |\n"
         }
         return page

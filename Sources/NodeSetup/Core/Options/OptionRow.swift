@@ -23,6 +23,15 @@ package struct OptionRow<Root>: Sendable {
     package let write: @Sendable (inout Root, OptionLeaf) -> String?
     /// Removes the secrets from a value, or from an item of a list, before it is printed.
     var conceal: @Sendable (String) -> String = { $0 }
+    /// What applies without the option, if that depends on other options.
+    package var conditionalDefault: String?
+
+    /// This option with a default that depends on other options.
+    func defaulting(to text: String) -> OptionRow {
+        var row = self
+        row.conditionalDefault = text
+        return row
+    }
 
     /// The value as it may be printed.
     func shown(_ root: Root) -> OptionLeaf {
@@ -41,7 +50,7 @@ package struct OptionRow<Root>: Sendable {
                     return "replace \(String.hiddenMark) with the text that was not printed"
                 }
                 return write(&root, leaf).map { _ in "must be \(valid)" }
-            }, conceal: conceal)
+            }, conceal: conceal, conditionalDefault: conditionalDefault)
     }
 
     var holdingURLs: OptionRow { concealed(by: \.withoutURLSecrets) }
@@ -53,7 +62,8 @@ package struct OptionRow<Root>: Sendable {
         OptionRow<Outer>(
             name: group.isEmpty ? name : "\(group).\(name)", valid: valid, change: change,
             reason: reason, read: { read($0[keyPath: path]) },
-            write: { write(&$0[keyPath: path], $1) }, conceal: conceal)
+            write: { write(&$0[keyPath: path], $1) }, conceal: conceal,
+            conditionalDefault: conditionalDefault)
     }
 }
 
@@ -133,7 +143,7 @@ extension OptionRow {
         let least = Units.text(bytes: max(range.lowerBound, zero == nil ? 0 : 1))
         let valid =
             (zero.map { "\($0) or " } ?? "")
-            + "bytes (with KiB, MiB, GiB, KB, MB, GB), \(least) to "
+            + "bytes\(OptionTable.sizeUnits), \(least) to "
             + Units.text(bytes: range.upperBound)
         return scalar(
             name, valid, change, reason,
@@ -181,7 +191,7 @@ extension OptionRow {
     }
 
     private static func durations(in range: ClosedRange<Duration>) -> String {
-        "a duration (with ms, s, m, h, d), \(Units.text(duration: range.lowerBound)) to "
+        "a duration\(OptionTable.durationUnits), \(Units.text(duration: range.lowerBound)) to "
             + Units.text(duration: range.upperBound)
     }
 

@@ -10,11 +10,12 @@ extension OptionTable {
         .choice(
             "kind", \.kind, .restart,
             "The protocol. May be omitted if the listener's name is one of these values."
-        ),
+        ).defaulting(to: "the listener's name"),
         .address(
             "address", \.endpoint, .restart,
-            "The address to listen on; loopback by default. Port 0 lets the kernel choose. "
-                + "`links` and `gossip` also take a DNS name."),
+            "The address to listen on. Port 0 lets the kernel choose. `links` and `gossip` also "
+                + "take a DNS name."
+        ).defaulting(to: "`127.0.0.1` with the kind's port, such as 1883 for `tcp`"),
         .text(
             "tenant", \.tenant, "a tenant name", .restart,
             "The tenant of clients whose login names none. A certificate that names another "
@@ -142,7 +143,7 @@ extension OptionTable {
         .flag(
             "compact", \.isCompact, .restart,
             "Free OpenSSL's state after the first response, which saves about 14 kB per "
-                + "connection. Apus then frames the TLS records itself. The default is `true` "
-                + "for the kinds `tls` and `wss`."),
+                + "connection. Apus then frames the TLS records itself."
+        ).defaulting(to: "`true` for `tls` and `wss`"),
     ]
 }

@@ -9,6 +9,23 @@ package enum OptionTable {
         processRows + clusterRows + BalancerConfiguration.rows + accessRows + limitRows
         + WebhookConfiguration.rows + SinkConfiguration.rows + operationRows
 
+    /// Errors name the units among the valid values. The reference page names them only once.
+    static let sizeUnits = " (with KiB, MiB, GiB, KB, MB, GB)"
+    static let durationUnits = " (with ms, s, m, h, d)"
+
+    /// The options of a node and of a listener whose defaults suit nearly everybody. The reference
+    /// page lists them last.
+    package static let tuningNames: Set<String> = [
+        "loops", "pinLoops", "carryLoops", "gatherEvents", "directDelivery", "poller", "fsync.dist",
+        "fsync.inbox", "fsync.retain", "fsync.system", "syncInterval", "cluster.closeClientsAfter",
+        "cluster.verifyInterval", "cluster.ranges.inbox", "cluster.ranges.dist",
+        "cluster.ranges.retain", "cluster.replicas", "cluster.balancer.enabled",
+        "cluster.balancer.splitLoad", "cluster.balancer.splitBytes", "cluster.balancer.rangesMax",
+        "authentication.hashThreads", "authentication.hashQueue", "limits.memoryHighPercent",
+        "limits.loopLag", "limits.bytesBeforeConnect", "webhooks.batchSize", "webhooks.batchDelay",
+        "shutdown.disconnectRate", "backlog", "headerBytes", "handshakes", "recordBytes", "compact",
+    ]
+
     private static let processRows: [OptionRow<Configuration>] = [
         .text(
             "dataDirectory", \.dataDirectory, "a path", .restart,
@@ -164,9 +181,11 @@ package enum OptionTable {
             "password, store, certificate, jwt, http, postgres, anonymous", .reload,
             "Authentication methods in the order in which they are tried. The first one that "
                 + "handles the client's kind of credentials decides. `store` stands for the users "
-                + "that are managed through the API. If neither this option nor `anonymous` is "
-                + "set, nobody is admitted anonymously once any node has logins.",
-            print: \.rawValue, parse: { .init(rawValue: $0) }),
+                + "that are managed through the API.",
+            print: \.rawValue, parse: { .init(rawValue: $0) }
+        ).defaulting(
+            to: "`[anonymous]`, but no anonymous clients once any node has logins, unless "
+                + "`authentication.anonymous` is set"),
         .choice(
             "authentication.anonymous", \.authentication.anonymous, .reload,
             "Where anonymous clients may connect. `loopback` admits local clients of a listener "
@@ -216,10 +235,11 @@ package enum OptionTable {
     private static let tenancyRows: [OptionRow<Configuration>] = [
         .flag(
             "tenancy.fromUsername", \.tenancy.fromUsername, .reload,
-            "Take the tenant from user names of the form `tenant/user`. For the clients of a "
-                + "login service, that needs an explicit `true`. With "
-                + "`authorisation.format: mosquitto` the default is false, unless `tenants` or "
-                + "`tenancy.unknown: refuse` is set."),
+            "Take the tenant from user names of the form `tenant/user`. A login service must name "
+                + "the tenant itself, unless you set this option to `true`."
+        ).defaulting(
+            to: "`true`, but `false` with `authorisation.format: mosquitto` unless `tenants` or "
+                + "`tenancy.unknown: refuse` is set"),
         .choice(
             "tenancy.fromCertificate", \.tenancy.fromCertificate, .reload,
             "The field of the client certificate that names the tenant, or with `authority` its "

@@ -26,7 +26,7 @@ package struct ShownOption: Sendable {
             case .list(let items): items.joined(separator: ", ")
             }
         isDefault = row.read(root) == row.read(standard)
-        description = row.reason
+        description = row.conditionalDefault.map { "\(row.reason) Default: \($0)." } ?? row.reason
         change = row.change
     }
 }

@@ -68,10 +68,12 @@ package struct SettingRow: Sendable {
     package let unit: SettingUnit
     package let effect: SettingEffect
     package let meaning: String
+    /// What applies without the setting, if that is not always `defaultValue`.
+    package let conditionalDefault: String?
 
     init(
         _ number: UInt16, _ name: String, _ field: Field, _ unit: SettingUnit,
-        _ effect: SettingEffect, _ meaning: String
+        _ effect: SettingEffect, _ meaning: String, conditionalDefault: String? = nil
     ) {
         self.number = number
         self.name = name
@@ -79,6 +81,7 @@ package struct SettingRow: Sendable {
         self.unit = unit
         self.effect = effect
         self.meaning = meaning
+        self.conditionalDefault = conditionalDefault
     }
 
     package func read(_ settings: TenantSettings) -> SettingValue {

@@ -125,8 +125,8 @@ let bifroMQSettingRows: [SettingRow] = [
         29, "MaxTopicFiltersPerSub",
         .number(\.topicFiltersPerSubscribeMax, 1...Int.max, unlimited: nil),
         .none, .nextPacket,
-        "Maximum topic filters in one SUBSCRIBE or UNSUBSCRIBE. The default rises with "
-            + "MaxTopicFiltersPerInbox."),
+        "Maximum topic filters in one SUBSCRIBE or UNSUBSCRIBE.",
+        conditionalDefault: "65535, or `MaxTopicFiltersPerInbox` if that is higher"),
     SettingRow(
         30, "MaxGroupFanout", .number(\.groupFanoutMax, 1...Int.max, unlimited: Int.max),
         .none, .nextPacket,
@@ -162,8 +162,8 @@ let bifroMQSettingRows: [SettingRow] = [
         .number(\.sessionQueueMessagesMax, 1...1_000_000_000, unlimited: nil),
         .messages, .nextPacket,
         "Maximum messages queued for one session or shared group. The QoS 0 messages of an "
-            + "offline session have a separate limit of the same size. With the policy `isolate`, "
-            + "a queue on disk outgrows the default."),
+            + "offline session have a separate limit of the same size.",
+        conditionalDefault: "no limit for a queue on disk with `isolate`, otherwise 1000000"),
     SettingRow(
         37, "QoS0DropOldest", .flag(\.qos0DropOldest),
         .none, .nextPacket,

@@ -39,8 +39,9 @@ let apusSettingRows: [SettingRow] = [
     SettingRow(
         102, "SessionQueueBytes", .number(\.sessionQueueBytesMax, 1_024...Int.max, unlimited: nil),
         .bytes, .nextPacket,
-        "Maximum bytes queued for one session or shared group. With the policy `isolate`, a queue "
-            + "on disk outgrows the default."),
+        "Maximum bytes queued for one session or shared group.",
+        conditionalDefault: "its share of the disk for a queue on disk with `isolate`, otherwise "
+            + "1GiB"),
     SettingRow(
         103, "QueueQoS0Offline", .flag(\.queueQoS0Offline),
         .none, .nextPacket,

@@ -33,10 +33,16 @@ package enum SettingTable {
 
     /// The settings part of the reference page, in Markdown.
     package static var reference: String {
-        var page = "| Setting | Default | Valid values | Unit | Changes apply | Description |\n"
+        SettingGroup.all.map(section(of:)).joined(separator: "\n")
+    }
+
+    private static func section(of group: SettingGroup) -> String {
+        var page = "### \(group.name)\n\n"
+        page += "| Setting | Default | Valid values | Unit | Changes apply | Description |\n"
         page += "|---|---|---|---|---|---|\n"
-        for row in rows {
-            page += "| `\(row.name)` | \(row.text(row.defaultValue)) | \(row.validText) "
+        for row in group.rows {
+            let standard = row.conditionalDefault ?? row.text(row.defaultValue)
+            page += "| `\(row.name)` | \(standard) | \(row.validText) "
             page += "| \(row.unit.rawValue) | \(row.effect.explanation) | \(row.meaning) |\n"
         }
         return page
