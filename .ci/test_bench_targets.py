@@ -130,14 +130,14 @@ class BenchTargetsTests(unittest.TestCase):
     def test_the_readme_names_its_commit_and_has_no_column_for_a_broker_without_results(self) -> None:
         self.expect("--only stored-1n", 0)
         page = (self.root / ".build/bench/README.md").read_text()
-        self.assertIn("| Apus | Row |\n", page)
-        self.assertIn("| `stored-1n` |", page)
+        self.assertIn("| Apus |\n", page)
+        self.assertIn("| **Saturation:**", page)
         self.assertIn("Measured with commit abc on ", page)
 
     def test_the_readme_names_the_version_of_each_peer(self) -> None:
         self.write(".build/bench/results.json", json.dumps({
             "conditions": {"Commit": "abc", "Processor": "one", "mosquitto": "mosquitto version 2.0.11"},
-            "runs": {"G": {"Apus": [{"bytes": 1}], "mosquitto": [{"bytes": 2}]}}, "origin": {}}))
+            "runs": {"idle-tls": {"Apus": [{"bytes": 1}], "mosquitto": [{"bytes": 2}]}}, "origin": {}}))
         self.expect("--no-run", 0)
         self.assertIn("| Apus | mosquitto 2.0.11 |", self.page("README.md"))
 

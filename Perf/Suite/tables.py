@@ -28,18 +28,14 @@ COLUMNS = {
     "offline": ["stored", "store_cpu", "cpu", "faults"],
     "bifromq": ["rate", "cpu", "p50", "p99", "faults"],
 }
-# README.md shows only rows that have Apus's default settings.
+# README.md shows at most six rows, with Apus's default settings. They include rows that Apus loses.
 HEADLINE = [
     (CAPACITY, "rate", "**Capacity of half a core:** messages per second from 6,000 TLS devices, p99 below 50 ms"),
-    ("real-1n-3000", "cpu", "**CPU** per message: 3,000 TLS devices, 3,000/s, a quick backend"),
-    ("real-1n-3000", "p50", "**Latency,** median, of those messages"),
-    ("slow-backend", "cpu", "**CPU** per message, with a backend that takes 20 ms"),
-    ("slow-backend", "p50", "**Latency,** median, of those messages"),
-    (COMMANDS, "cpu", "**CPU** per command to one of those devices"),
-    ("real-3n-3000", "cpu", "**CPU** per message on three nodes, with a quick backend"),
     ("stored-1n", "rate", "**Saturation:** messages per second from 20 publishers without TLS"),
+    ("real-1n-3000", "cpu", "**CPU** per message from 3,000 TLS devices to a quick backend"),
+    (COMMANDS, "cpu", "**CPU** per command to one of those devices"),
+    ("slow-backend", "p50", "**Latency,** median, to a backend that takes 20 ms per message"),
     ("idle-tls", "bytes", "**Memory:** bytes for an idle TLS connection with a clean session"),
-    ("G", "bytes", "**Memory:** bytes for an idle connection without TLS"),
 ]
 MISSING = "–"
 LOWER_BOUND_NOTE = "\n† The load generator was the limit, so that broker may carry more.\n"
@@ -113,16 +109,15 @@ def headline(results: Results) -> str:
     shown = [(row, metric, title) for row, metric, title in HEADLINE if row in results.runs]
     brokers = [one for one in (APUS, *PEERS) if any(results.runs[row].get(one) for row, _, _ in shown)]
     text = markdown(
-        ["QoS 1, 256 B, persistent sessions", *map(heading, brokers), "Row"],
-        ([title, *(figure(row, one, metric) for one in brokers), f"`{row}`"] for row, metric, title in shown))
+        ["QoS 1, 256 B, persistent sessions", *map(heading, brokers)],
+        ([title, *(figure(row, one, metric) for one in brokers)] for row, metric, title in shown))
     if "†" in text:
         text += LOWER_BOUND_NOTE
     if shown and (loops := results.conditions.get(DEFAULT_LOOPS)):
         text += (f"\nApus has its default number of event loops ({loops}), and FlashMQ as many threads. "
                  "On half a core, each has one.\n")
     if shown:
-        text += (f"\nMeasured with commit {results.conditions['Commit']} on {results.conditions['Processor']}. "
-                 '`make bench-targets ARGS="--only ROW"` repeats a row.\n')
+        text += f"\nMeasured with commit {results.conditions['Commit']} on {results.conditions['Processor']}.\n"
     return text
 
 
