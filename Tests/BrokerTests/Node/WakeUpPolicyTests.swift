@@ -208,7 +208,7 @@ struct WakeUpPolicyTests {
             guard millisecond % 100 < 10 else { return }
             policy.recordPublishes(1, from: 5_000, isWritten: false, at: now)
         }
-        #expect(interval > .zero)
+        #expect((automatic * 0.95...automatic).contains(interval))
     }
 
     @Test("a publish to a clean session ends the automatic interval on all workers for a while")
