@@ -51,8 +51,7 @@ final class HTTPSink: SinkConnector {
                 }
                 rows.append(request.rowCount - before)
             }
-            // Receivers drop a request whose ID they know, so half a batch needs another ID.
-            let id = "\(batch[batch.startIndex + handled].id)-\(rows.count)"
+            let id = Self.requestID(batch.dropFirst(handled).prefix(rows.count))
             let result =
                 request.rowCount == 0
                 ? SendResult(handled: rows.count) : send(&request, id: id, rows: rows)
@@ -70,6 +69,19 @@ final class HTTPSink: SinkConnector {
             }
         }
         return SendResult(handled: handled, rejections: rejections, wroteNothing: writtenRows == 0)
+    }
+
+    /// Receivers drop a request whose ID they know, so other messages need another ID. In a sink
+    /// for all tenants, the first message and the count do not determine the others.
+    private static func requestID(_ messages: ArraySlice<SinkMessage>) -> String {
+        let first = messages[messages.startIndex].id
+        guard first.tenant != nil else { return "\(first)-\(messages.count)" }
+        var ids = ByteWriter(capacity: 64 * messages.count)
+        for message in messages {
+            message.id.write(to: &ids)
+            ids.append(UInt8(ascii: " "))
+        }
+        return "\(first)-\(messages.count)-\(String(BucketHash.hash(ids.array), radix: 16))"
     }
 
     private func send(_ request: inout HTTPBatch, id: String, rows: [Int]) -> SendResult {

@@ -147,7 +147,9 @@ final class MQTTSink: SinkConnector {
         let turnEnd = max(Deadline.now, nextSend) + Self.turnTime
         var deadline = session.deadline
         _ = socket.input.takeAcknowledgements()
-        order.beginBatch(at: batch.first?.position ?? 0, of: batch.first?.id.incarnation ?? 0)
+        // The positions in a sink for all tenants go on from one tenant's queue to the next.
+        let incarnation = batch.first?.id.tenant == nil ? batch.first?.id.incarnation : nil
+        order.beginBatch(at: batch.first?.position ?? 0, of: incarnation ?? 0)
         while true {
             let mayStart = progress.canStart && (progress.started == 0 || Deadline.now < turnEnd)
             guard mayStart || progress.pending > 0 else { return }
