@@ -162,10 +162,14 @@ enum ConnectorCommands<Group: ConnectorGroup> {
         }
 
         @Argument var name: String
+        @Option(help: "Whose letters. Required for a sink that serves all tenants.") var tenant:
+            String?
         @OptionGroup var letters: DeadLetterOptions
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
-            try letters.perform(api) { APIPath(segments: [collection, name] + $0) }
+            try letters.perform(api) {
+                APIPath(segments: [collection, name] + $0).with(["tenant": tenant])
+            }
         }
     }
 }

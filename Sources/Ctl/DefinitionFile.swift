@@ -22,6 +22,7 @@ struct DefinitionFile {
 
     private(set) var entries: [Entry] = []
     private var notes: [String] = []
+    private let tenant: String?
 
     /// `tenant` is given to each definition that names none.
     init(
@@ -30,16 +31,19 @@ struct DefinitionFile {
     )
         throws(CtlError)
     {
+        self.tenant = tenant
         try read(bytes, path: path, role, name: name)
-        guard let tenant else { return }
-        for index in entries.indices {
-            if let named = entries[index].json["tenant"]?.text, named != tenant {
-                throw CtlError(
-                    .usage,
-                    "\(path) names the tenant '\(named.printable)'; change it, or omit --tenant")
-            }
-            entries[index].json = entries[index].json.setting("tenant", to: .text(tenant))
+    }
+
+    /// The tenant decides which fields are valid, so it is added before the check.
+    private func withTenant(_ json: JSONValue, path: String) throws(CtlError) -> JSONValue {
+        guard let tenant, json.members != nil else { return json }
+        if let named = json["tenant"]?.text, named != tenant {
+            throw CtlError(
+                .usage, "\(path) names the tenant '\(named.printable)'; change it, or omit --tenant"
+            )
         }
+        return json.setting("tenant", to: .text(tenant))
     }
 
     private mutating func read(
@@ -63,7 +67,8 @@ struct DefinitionFile {
             let bridges = try CtlError.reading { try MosquittoBridges(bytes, path: path) }
             notes = bridges.notes.map { "warning: " + $0 }
             for bridge in bridges.definitions {
-                let json = try CtlError.reading { try JSONReader.decode(bridge.json) }
+                let json = try withTenant(
+                    CtlError.reading { try JSONReader.decode(bridge.json) }, path: path)
                 entries.append(
                     Entry(role: bridge.isSource ? .source : .sink, name: bridge.name, json: json))
             }
@@ -78,8 +83,8 @@ struct DefinitionFile {
                             dropsCommentLines: dropsCommentLines))
             }
         }
-        let written = try parse(dropsCommentLines: false)
-        let bare = (try? parse(dropsCommentLines: true)) ?? written
+        let written = try withTenant(parse(dropsCommentLines: false), path: path)
+        let bare = (try? withTenant(parse(dropsCommentLines: true), path: path)) ?? written
         let json = Self.withoutCommentsInJSON(written, bare: bare)
         let stem = path.split(separator: "/").last?.split(separator: ".").first.map(String.init)
         guard let name = name ?? json["name"]?.text ?? (path == "-" ? nil : stem) else {
@@ -119,7 +124,8 @@ struct DefinitionFile {
             let role = StoredConnector.Role(rawValue: json["role"]?.text ?? role.rawValue),
             let isPaused = (json["paused"] ?? .flag(false)).flag
         else { throw CtlError(.usage, "\(place): 'name', 'role' or 'paused' is not valid") }
-        let renamed = name == nil ? definition : definition.setting("name", to: nil)
+        let renamed = try withTenant(
+            name == nil ? definition : definition.setting("name", to: nil), path: record.line.path)
         try add(
             Entry(role: role, name: chosen, json: renamed, isPaused: isPaused, isExported: true),
             path: place)

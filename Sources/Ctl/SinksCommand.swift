@@ -30,6 +30,7 @@ struct SinksCommand: ConnectorGroup {
         @Option(help: "Its payload.") var payload = ""
         @Option(help: "The client ID of its publisher.") var client: String?
         @Option(help: "A user property as NAME=VALUE. May be repeated.") var property: [String] = []
+        @Option(help: "Its tenant, if the sink serves all tenants.") var tenant: String?
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
             var entry: DefinitionFile.Entry?
@@ -47,8 +48,8 @@ struct SinksCommand: ConnectorGroup {
                     \.topic: .text(topic), \.payload: .text(payload), \.clientID: client.json,
                     \.userProperties: .list(properties), \.definition: (entry?.text).json,
                 ])
-            let result = try api.send(.post, APIPath("sinks", name, "test"), body: body).view(
-                SinkPreviewBody.self)
+            let path = APIPath("sinks", name, "test").with(["tenant": tenant])
+            let result = try api.send(.post, path, body: body).view(SinkPreviewBody.self)
             let problem =
                 result.error == nil
                 ? "The sink would not send the message: \(result.cell(\.reason))."
@@ -63,10 +64,13 @@ struct SinksCommand: ConnectorGroup {
             abstract: "Make a dead letter of the message at which a sink is stuck.")
 
         @Argument var name: String
-        @Option(help: "Required if the sink has several partitions.") var partition: String?
+        @Option(help: "Required if a sink of one tenant has several partitions.") var partition:
+            String?
+        @Option(help: "Required if the sink serves all tenants.") var tenant: String?
 
         func perform(_ api: APIClient) throws(CtlError) -> CtlReport {
-            try api.send(.post, APIPath("sinks", name, "skip").with(["partition": partition]))
+            let path = APIPath("sinks", name, "skip")
+            try api.send(.post, path.with(["partition": partition, "tenant": tenant]))
             return CtlReport(
                 json: ["outcome": "discarded"],
                 text: "The oldest message of the sink \(name.printable) is now a dead letter.")

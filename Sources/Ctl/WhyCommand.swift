@@ -10,7 +10,8 @@ struct WhyCommand: CtlSubcommand {
             + "Nothing is published. The exit code is 0 for every verdict.")
 
     @Option(help: "The client ID of the receiver.") var client: String?
-    @Option(help: "The name of a sink, instead of --client.") var sink: String?
+    @Option(help: "The name of a sink, instead of --client. One for all tenants needs --tenant.")
+    var sink: String?
     @Option(help: "The topic of the message, without wildcards.") var topic: String?
     @Option(help: "The QoS with which it is published.", completion: .qos) var qos = 1
     @Option(help: "The size of its payload in bytes.") var size = 0

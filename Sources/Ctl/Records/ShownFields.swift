@@ -20,7 +20,7 @@ enum ShownFields {
         "batch": ["messages", "bytes", "delay"],
         "from": ["stream", "start"],
         "publish": ["topic", "retain"],
-        "republish": ["topic", "retain"],
+        "republish": ["tenant", "topic", "retain"],
         "custom": ["name"],
         "http": [
             "url", "method", "format", "syntax", "forEach", "proxy", "tls", "tokenFile",

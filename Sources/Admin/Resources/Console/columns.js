@@ -43,8 +43,8 @@ export const timeColumn = (title, read) => [title, (item) => moment(read(item)),
  * @returns {Column<{tenant?: string}>[]}
  */
 export const tenantColumns = () => (!seesCluster() ? [] : [[
-  "Tenant", ({ tenant }) => tenant ?? badge("warn", "all tenants"), undefined,
-  ({ tenant }) => tenant ?? "",
+  "Tenant", ({ tenant = "*" }) => (tenant === "*" ? badge("warn", "all tenants") : tenant),
+  undefined, ({ tenant }) => tenant ?? "",
 ]]);
 
 /** @type {Column<{clientID?: string, tenant?: string}>} */

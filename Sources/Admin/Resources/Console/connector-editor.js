@@ -3,6 +3,7 @@
 // The JSON text is what gets saved. A control changes only its own member of that text, so members
 // without a control are kept.
 
+import { currentTenant } from "./access.js";
 import { hasStatus, ifUnchanged, request, segment } from "./api.js";
 import { commonFields, connectorKinds } from "./connector-fields.js";
 import { confirmingLoss, openDialog } from "./dialog.js";
@@ -117,7 +118,7 @@ function sampleFields() {
   async function preview() {
     const values = valuesIn(result);
     const { reason, error, output } = await request(
-      "POST", `/sinks/${segment(values.name || "draft")}/test`, {}, {
+      "POST", `/sinks/${segment(values.name || "draft")}/test`, { tenant: currentTenant() }, {
         topic: values.sampleTopic, payload: values.samplePayload,
         definition: JSON.stringify(definitionOf(values)),
       });
@@ -149,7 +150,8 @@ export function askForDefinition(role, { listedTenant }, old) {
   const fixed = { readonly: old !== undefined };
   openDialog({ title: old ? `Edit ${old.name}` : `Add a ${role}`, action: "Save", isWide: true }, [
     grid("halves", input("Name", "name", { value: old?.name, required: true, ...fixed }),
-      tenantInput(old?.tenant ?? listedTenant, { placeholder: "default", ...fixed })),
+      tenantInput(old?.tenant ?? listedTenant, { placeholder: "default", ...fixed },
+        role === "sink" && !old && "Enter * for all tenants.")),
     definitionFields(role, old?.definition ?? {}),
     role === "sink" && sampleFields(),
   ], async (values) => {

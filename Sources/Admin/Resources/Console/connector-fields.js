@@ -11,7 +11,7 @@
  */
 
 const secret = "In sinks.secretsDirectory on every node.";
-const template = "May use ${topic[1]}, ${payload.name} and more.";
+const template = "May use ${tenant}, ${topic[1]}, ${payload.name} and more.";
 
 /** @type {ConnectorField[]} */
 export const commonFields = [
@@ -55,7 +55,10 @@ const postgres = [
   { path: "postgres.database", label: "Database", isRequired: true },
   { path: "postgres.user", label: "User", isRequired: true },
   { path: "postgres.passwordFile", label: "File with the password", hint: secret },
-  { path: "postgres.table", label: "Table", hint: "With the columns id, topic, time and payload." },
+  {
+    path: "postgres.table", label: "Table",
+    hint: "With the columns id, topic, time and payload. A sink for all tenants adds tenant.",
+  },
   { path: "postgres.statement", label: "Statement instead of a table", hint: template },
 ];
 
@@ -63,6 +66,7 @@ const postgres = [
 const republish = [
   { path: "republish.topic", label: "New topic", hint: template, isRequired: true },
   { path: "republish.payload", label: "New payload" },
+  { path: "republish.tenant", label: "New tenant", hint: "A sink for all tenants needs one." },
 ];
 
 /** @type {Record<ConnectorRole, Record<string, [title: string, fields: ConnectorField[]]>>} */

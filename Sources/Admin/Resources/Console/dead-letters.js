@@ -30,7 +30,7 @@ const columns = [
  */
 export function deadLetterCard({ name, path, needsCluster }, { tenant, reload }) {
   const letters = `${path}/dead-letters`;
-  const query = needsCluster ? {} : { tenant };
+  const query = { tenant };
   /** @param {Role} role */
   const needs = (role) => ({ role, needsCluster });
 
@@ -38,7 +38,7 @@ export function deadLetterCard({ name, path, needsCluster }, { tenant, reload })
   function actions({ id }) {
     const one = `${letters}/${segment(id)}`;
     async function show() {
-      const letter = await get(one, { tenant });
+      const letter = await get(one, query);
       showDialog("Dead letter", facts({ Topic: mono(letter.topic), Reason: mono(letter.reason) }),
         new PayloadView(letter).element);
     }
@@ -61,12 +61,13 @@ export function deadLetterCard({ name, path, needsCluster }, { tenant, reload })
     reload();
   }
   const purge = () => openDialog(
-    { title: "Delete all dead letters?", action: "Purge", isDestructive: true }, mono(name),
+    { title: "Delete all dead letters?", action: "Purge", isDestructive: true },
+    facts({ Of: mono(name), Tenant: mono(tenant) }),
     () => request("DELETE", letters, query).then(reload));
   const buttons = row(
     button("Replay", replay, needs("operator")),
     button("Purge", purge, needs("admin")));
   return card({ title: "Dead letters", actions: buttons },
-    pagedTable(letters, { tenant }, [...columns, ["", actions, "actions"]],
+    pagedTable(letters, query, [...columns, ["", actions, "actions"]],
       "There are no dead letters."));
 }

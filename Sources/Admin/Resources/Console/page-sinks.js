@@ -120,6 +120,19 @@ function actions(role, status, context) {
   ];
 }
 
+/**
+ * A sink for all tenants keeps the dead letters of each tenant apart.
+ * @param {ConnectorStatus} status
+ * @param {string} shown
+ */
+function tenantsNotice({ name, deadLetterTenants = [] }, shown) {
+  const links = deadLetterTenants.map((tenant) =>
+    link("sink", { tenant, role: "sink", name }, mono(tenant)));
+  return notice("info", "This sink serves all tenants",
+    `. The dead letters below are those of tenant ${shown}.`,
+    links.length > 0 && row("Tenants with dead letters:", links));
+}
+
 /** @param {PageContext} context */
 export function sinkPage(context) {
   const { query, tenant, signal } = context;
@@ -140,7 +153,8 @@ export function sinkPage(context) {
     facts({
       System: mono(`${status.kind} ${status.summary}`), Topics: mono(status.topics.join(" ")),
     }),
-    table(columns, status.partitions, ""));
+    table(columns, status.partitions, ""),
+    status.tenant === "*" && tenantsNotice(status, tenant));
   const charts = new HistoryCharts(signal, { tenant }, `${path}/history`, connectorCharts);
   return [
     live(signal, () => Promise.all([get(path, { tenant }), charts.load()]), ([status]) => {

@@ -63,6 +63,8 @@ export function showShell(root, caller, signal, signOut) {
     showMenu(false);
     redirectOldAddress();
     const { page: name, query } = currentLocation();
+    // A link to a sink for all tenants keeps the chosen tenant.
+    if (query.tenant === "*") delete query.tenant;
     if (query.tenant) selectTenant(query.tenant);
     const page = pages.find((one) => one.name === name) ?? pages.filter(mayOpen)[0];
     document.title = `${page.title} · Apus`;

@@ -74,7 +74,7 @@ operations:
     summary: List the dead letters, oldest first.
     parameters:
       name: connectorName
-      tenant: tenantOrCluster
+      tenant: queueTenant
     responses:
       200: One page of results.
     errors: [404]
@@ -85,6 +85,7 @@ operations:
     summary: Delete all dead letters.
     parameters:
       name: connectorName
+      tenant: queueTenant
     responses:
       200: Deleted.
     errors: [404]
@@ -95,6 +96,7 @@ operations:
     summary: Move dead letters to the end of the queue, for up to 10 seconds.
     parameters:
       name: connectorName
+      tenant: queueTenant
       count:
         description: How many of the oldest. The default is all.
         type: integer
@@ -109,8 +111,9 @@ operations:
     summary: Make a dead letter of the oldest message of a partition that is paused, retrying or blocked.
     parameters:
       name: connectorName
+      tenant: queueTenant
       partition:
-        description: Required if the sink has several partitions.
+        description: Required if a sink of one tenant has several partitions.
         type: integer
         minimum: 0
     responses:
@@ -123,6 +126,9 @@ operations:
     summary: Show what the sink would make of a message. Nothing is sent.
     parameters:
       name: connectorName
+      tenant:
+        description: The tenant of the message, for a sink for all tenants. Defaults to the tenant named default.
+        type: string
     responses:
       200: The result.
     errors: [404, 422]
@@ -213,6 +219,7 @@ operations:
     summary: Delete all dead letters.
     parameters:
       name: connectorName
+      tenant: tenantOrCluster
     responses:
       200: Deleted.
     errors: [404]
@@ -223,6 +230,7 @@ operations:
     summary: Publish dead letters with the current definition, for up to 10 seconds.
     parameters:
       name: connectorName
+      tenant: tenantOrCluster
       count:
         description: How many of the oldest. The default is all.
         type: integer
@@ -237,8 +245,8 @@ operations:
     summary: Show a whole dead letter.
     parameters:
       name: connectorName
+      tenant: queueTenant
       id: letterID
-      tenant: tenantOrCluster
     responses:
       200: The result.
     errors: [404, 409, 504]
@@ -249,6 +257,7 @@ operations:
     summary: Delete one dead letter.
     parameters:
       name: connectorName
+      tenant: queueTenant
       id: letterID
     responses:
       204: Deleted.
@@ -260,6 +269,7 @@ operations:
     summary: Replay one dead letter.
     parameters:
       name: connectorName
+      tenant: queueTenant
       id: letterID
     responses:
       204: Replayed.
@@ -286,8 +296,8 @@ operations:
     summary: Show a whole dead letter.
     parameters:
       name: connectorName
-      id: letterID
       tenant: tenantOrCluster
+      id: letterID
     responses:
       200: The result.
     errors: [404, 409, 504]
@@ -298,6 +308,7 @@ operations:
     summary: Delete one dead letter.
     parameters:
       name: connectorName
+      tenant: tenantOrCluster
       id: letterID
     responses:
       204: Deleted.
@@ -309,6 +320,7 @@ operations:
     summary: Replay one dead letter.
     parameters:
       name: connectorName
+      tenant: tenantOrCluster
       id: letterID
     responses:
       204: Replayed.
@@ -334,6 +346,8 @@ schemas:
     name: ConnectorList
   ConnectorStatus:
     properties:
+      tenant:
+        description: A sink for all tenants has *.
       kind:
         description: The protocol.
       summary:
@@ -342,6 +356,8 @@ schemas:
         description: The number that is stored.
       deadLetterBytes:
         description: Their size, if there are any.
+      deadLetterTenants:
+        description: In a sink for all tenants, up to 100 of those with the most dead letters. Not in a list.
       definition:
         type: object
         description: Only for an administrator of the whole cluster.
@@ -362,7 +378,7 @@ schemas:
         description: The same as in the path.
       tenant:
         type: string
-        description: Defaults to the tenant named default.
+        description: Defaults to the tenant named default. A sink with * serves all tenants.
       topics:
         type: array
         description: Required, unless there are mqtt.mappings.
@@ -411,6 +427,9 @@ schemas:
         required: [topic]
         additionalProperties: false
         properties:
+          tenant:
+            type: string
+            description: The stored tenant in which a sink for all tenants publishes. No other sink has it.
           topic:
             type: string
             description: A template.
@@ -569,6 +588,12 @@ components:
       schema:
         type: string
         pattern: ^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$
+    queueTenant:
+      name: tenant
+      in: query
+      description: Whose messages. A sink for all tenants requires it.
+      schema:
+        type: string
     letterID:
       name: id
       in: path
