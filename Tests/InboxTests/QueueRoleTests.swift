@@ -16,6 +16,8 @@ struct QueueRoleTests {
         ("\0$streams/a", .group),
         ("\0$sink/", .sink),
         ("\0$sink/a/1/dead", .sink),
+        ("\0$sink/a/1/each*", .tenantSink),
+        ("\0$share/g/*", .group),
         ("\0$stream/a/1/99/01-00", .stream),
         ("\0\0delayed-15", .delayed),
         ("\0\0", .apiPublisher),
@@ -50,13 +52,14 @@ struct QueueRoleTests {
         #expect(roles(\.isClient) == [.client])
         #expect(roles(\.hasWills) == [.client])
         #expect(roles(\.holdsDelayedMessages) == [.delayed])
+        #expect(roles(\.livesWithTenant) == [.tenantSink])
         #expect(roles(\.hasLog) == [.stream])
-        #expect(roles(\.acceptsConnectorAttach) == [.sink, .stream])
+        #expect(roles(\.acceptsConnectorAttach) == [.sink, .tenantSink, .stream])
         #expect(roles(\.acceptsGroupJoin) == [.group, .sink, .stream])
         #expect(roles(\.acceptsOutboxPublish) == [.delayed, .apiPublisher])
-        #expect(roles(\.hasOwnLimits) == [.sink, .stream])
-        #expect(roles(\.delaysOnlyWhenFull) == [.sink, .stream])
-        #expect(roles(\.isHiddenFromSessions) == [.sink, .stream])
+        #expect(roles(\.hasOwnLimits) == [.sink, .tenantSink, .stream])
+        #expect(roles(\.delaysOnlyWhenFull) == [.sink, .tenantSink, .stream])
+        #expect(roles(\.isHiddenFromSessions) == [.sink, .tenantSink, .stream])
         #expect(
             roles(\.countsAsStoredSession) == [.client, .group, .sink, .delayed, .apiPublisher])
     }

@@ -25,6 +25,7 @@ package enum CoverageMark: String, CaseIterable, Sendable {
     // Services
     case sinkTakeover, sinkDeadLetter, sinkAcknowledgementRetry, sinkSkipsCopy
     case sinkSendsRestOfStream, groupDeadLetter, definitionConflict
+    case tenantQueueCreated, tenantQueueWake, staleTenantAcknowledgement, tenantQueuePurged
 
     /// Called on the thread that reaches a mark.
     package typealias Observer = @Sendable (CoverageMark) -> Void

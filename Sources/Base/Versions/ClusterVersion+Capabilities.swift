@@ -25,6 +25,8 @@ extension ClusterVersion {
     @inlinable package var joinsRouteChanges: Bool { self >= .confinement }
     /// One query finds which of many topics have a retained message.
     @inlinable package var probesRetained: Bool { self >= .confinement }
+    /// A sink may serve all tenants, with one queue in each.
+    @inlinable package var hasSinksForAllTenants: Bool { self >= .confinement }
     /// A group keeps what a former member has taken, until it knows that the member has it.
     @inlinable package var settlesTransfers: Bool { self >= .confinement }
 }

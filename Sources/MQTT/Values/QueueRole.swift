@@ -2,6 +2,7 @@
 ///
 /// ```
 ///   client        any ID that does not begin with a zero byte
+///   tenantSink    \0$sink/...*
 ///   sink          \0$sink/...
 ///   stream        \0$stream/...
 ///   delayed       \0\0delayed-...
@@ -23,6 +24,8 @@ package enum QueueRole: CaseIterable, Sendable {
     case group
     /// A partition of a sink, or its dead letters.
     case sink
+    /// One tenant's queue or dead letters in a sink for all tenants.
+    case tenantSink
     /// A partition of a stream.
     case stream
     /// A shard of a tenant's delayed messages.
@@ -32,17 +35,20 @@ package enum QueueRole: CaseIterable, Sendable {
 
     /// A client's ID costs one inline test of its first byte.
     @inlinable @inline(__always)
-    package init(_ clientID: some Collection<UInt8>) {
+    package init(_ clientID: some BidirectionalCollection<UInt8>) {
         self = clientID.first == 0 ? Self.role(ofGenerated: clientID) : .client
     }
 
     @inlinable @inline(never)
-    static func role(ofGenerated id: some Collection<UInt8>) -> QueueRole {
-        if id.starts(with: Self.sink.prefix) { return .sink }
+    static func role(ofGenerated id: some BidirectionalCollection<UInt8>) -> QueueRole {
+        if id.starts(with: Self.sink.prefix) { return id.last == tenantMark ? .tenantSink : .sink }
         if id.starts(with: Self.stream.prefix) { return .stream }
         if id.starts(with: Self.delayed.prefix) { return .delayed }
         return id.starts(with: Self.apiPublisher.prefix) ? .apiPublisher : .group
     }
+
+    /// The asterisk that ends the ID of a `tenantSink`.
+    @inlinable static var tenantMark: UInt8 { 0x2A }
 
     /// Points into a literal, so that a comparison needs no lazy global and no reference count.
     // Not inlined: in another module, Swift 6.2 cuts a string literal off at its first zero byte.
@@ -52,7 +58,7 @@ package enum QueueRole: CaseIterable, Sendable {
             switch self {
             case .client: ""
             case .group: "\0"
-            case .sink: "\0$sink/"
+            case .sink, .tenantSink: "\0$sink/"
             case .stream: "\0$stream/"
             case .delayed: "\0\0delayed-"
             case .apiPublisher: "\0\0"
@@ -60,10 +66,11 @@ package enum QueueRole: CaseIterable, Sendable {
         return UnsafeBufferPointer(start: text.utf8Start, count: text.utf8CodeUnitCount)
     }
 
-    /// Returns the role's prefix followed by `name`.
+    /// Returns the ID with this role and `name`.
     package func clientID(_ name: some Sequence<UInt8>) -> [UInt8] {
         var id = [UInt8](prefix)
         id.append(contentsOf: name)
+        if self == .tenantSink { id.append(Self.tenantMark) }
         return id
     }
 
@@ -78,7 +85,7 @@ package enum QueueRole: CaseIterable, Sendable {
     @inlinable package var isClient: Bool {
         switch self {
         case .client: true
-        case .group, .sink, .stream, .delayed, .apiPublisher: false
+        case .group, .sink, .tenantSink, .stream, .delayed, .apiPublisher: false
         }
     }
 
@@ -86,7 +93,7 @@ package enum QueueRole: CaseIterable, Sendable {
     @inlinable package var hasWills: Bool {
         switch self {
         case .client: true
-        case .group, .sink, .stream, .delayed, .apiPublisher: false
+        case .group, .sink, .tenantSink, .stream, .delayed, .apiPublisher: false
         }
     }
 
@@ -94,7 +101,7 @@ package enum QueueRole: CaseIterable, Sendable {
     @inlinable package var holdsDelayedMessages: Bool {
         switch self {
         case .delayed: true
-        case .client, .group, .sink, .stream, .apiPublisher: false
+        case .client, .group, .sink, .tenantSink, .stream, .apiPublisher: false
         }
     }
 
@@ -102,14 +109,14 @@ package enum QueueRole: CaseIterable, Sendable {
     @inlinable package var hasLog: Bool {
         switch self {
         case .stream: true
-        case .client, .group, .sink, .delayed, .apiPublisher: false
+        case .client, .group, .sink, .tenantSink, .delayed, .apiPublisher: false
         }
     }
 
     /// Whether the ID, up to its last slash, names the definition that owns the record.
     @inlinable package var hasOrigin: Bool {
         switch self {
-        case .sink, .stream: true
+        case .sink, .tenantSink, .stream: true
         case .client, .group, .delayed, .apiPublisher: false
         }
     }
@@ -119,7 +126,7 @@ package enum QueueRole: CaseIterable, Sendable {
     /// Whether a reader inside Apus may attach, from `ClusterVersion.isolation` on.
     @inlinable package var acceptsConnectorAttach: Bool {
         switch self {
-        case .sink, .stream: true
+        case .sink, .tenantSink, .stream: true
         case .client, .group, .delayed, .apiPublisher: false
         }
     }
@@ -129,7 +136,7 @@ package enum QueueRole: CaseIterable, Sendable {
     @inlinable package var acceptsGroupJoin: Bool {
         switch self {
         case .group, .sink, .stream: true
-        case .client, .delayed, .apiPublisher: false
+        case .client, .tenantSink, .delayed, .apiPublisher: false
         }
     }
 
@@ -137,14 +144,23 @@ package enum QueueRole: CaseIterable, Sendable {
     @inlinable package var acceptsOutboxPublish: Bool {
         switch self {
         case .delayed, .apiPublisher: true
-        case .client, .group, .sink, .stream: false
+        case .client, .group, .sink, .tenantSink, .stream: false
+        }
+    }
+
+    /// Whether the tenant's first message creates the queue, and the tenant's purge ends it. No
+    /// definition names such a queue, and its reader fetches messages without attaching.
+    @inlinable package var livesWithTenant: Bool {
+        switch self {
+        case .tenantSink: true
+        case .client, .group, .sink, .stream, .delayed, .apiPublisher: false
         }
     }
 
     /// Whether the control plane may send the record raw inbox commands and queries.
     @inlinable package var acceptsConnectorRequests: Bool {
         switch self {
-        case .group, .sink, .stream, .delayed, .apiPublisher: true
+        case .group, .sink, .tenantSink, .stream, .delayed, .apiPublisher: true
         case .client: false
         }
     }
@@ -154,7 +170,7 @@ package enum QueueRole: CaseIterable, Sendable {
     /// Whether the queue takes only its share of the topics that match its routes.
     @inlinable package var isPartitioned: Bool {
         switch self {
-        case .sink, .stream: true
+        case .sink, .tenantSink, .stream: true
         case .client, .group, .delayed, .apiPublisher: false
         }
     }
@@ -163,7 +179,7 @@ package enum QueueRole: CaseIterable, Sendable {
     @inlinable package var hasMembers: Bool {
         switch self {
         case .group: true
-        case .client, .sink, .stream, .delayed, .apiPublisher: false
+        case .client, .sink, .tenantSink, .stream, .delayed, .apiPublisher: false
         }
     }
 
@@ -172,14 +188,14 @@ package enum QueueRole: CaseIterable, Sendable {
     @inlinable package var joinsGroups: Bool {
         switch self {
         case .client: true
-        case .group, .sink, .stream, .delayed, .apiPublisher: false
+        case .group, .sink, .tenantSink, .stream, .delayed, .apiPublisher: false
         }
     }
 
     /// Whether the queue stores every message, whatever the QoS of its route is.
     @inlinable package var storesEveryQoS: Bool {
         switch self {
-        case .sink, .stream: true
+        case .sink, .tenantSink, .stream: true
         case .client, .group, .delayed, .apiPublisher: false
         }
     }
@@ -188,7 +204,7 @@ package enum QueueRole: CaseIterable, Sendable {
     @inlinable package var publishesReplays: Bool {
         switch self {
         case .stream: true
-        case .client, .group, .sink, .delayed, .apiPublisher: false
+        case .client, .group, .sink, .tenantSink, .delayed, .apiPublisher: false
         }
     }
 
@@ -198,7 +214,7 @@ package enum QueueRole: CaseIterable, Sendable {
     /// nor let the queue outgrow them.
     @inlinable package var hasOwnLimits: Bool {
         switch self {
-        case .sink, .stream: true
+        case .sink, .tenantSink, .stream: true
         case .client, .group, .delayed, .apiPublisher: false
         }
     }
@@ -206,7 +222,7 @@ package enum QueueRole: CaseIterable, Sendable {
     /// Whether publishers wait only while the queue is full, and not for its reader's progress.
     @inlinable package var delaysOnlyWhenFull: Bool {
         switch self {
-        case .sink, .stream: true
+        case .sink, .tenantSink, .stream: true
         case .client, .group, .delayed, .apiPublisher: false
         }
     }
@@ -214,7 +230,7 @@ package enum QueueRole: CaseIterable, Sendable {
     /// Whether the queue is never isolated from its publishers, whatever its tenant's policy is.
     @inlinable package var isAlwaysEssential: Bool {
         switch self {
-        case .sink, .stream: true
+        case .sink, .tenantSink, .stream: true
         case .client, .group, .delayed, .apiPublisher: false
         }
     }
@@ -223,7 +239,7 @@ package enum QueueRole: CaseIterable, Sendable {
     /// raises no session events.
     @inlinable package var hasInternalReader: Bool {
         switch self {
-        case .sink, .stream: true
+        case .sink, .tenantSink, .stream: true
         case .client, .group, .delayed, .apiPublisher: false
         }
     }
@@ -234,7 +250,7 @@ package enum QueueRole: CaseIterable, Sendable {
     /// session. They do not list, expire, change or delete it.
     @inlinable package var isHiddenFromSessions: Bool {
         switch self {
-        case .sink, .stream: true
+        case .sink, .tenantSink, .stream: true
         case .client, .group, .delayed, .apiPublisher: false
         }
     }
@@ -243,7 +259,7 @@ package enum QueueRole: CaseIterable, Sendable {
     @inlinable package var countsAsStoredSession: Bool {
         switch self {
         case .client, .group, .sink, .delayed, .apiPublisher: true
-        case .stream: false
+        case .tenantSink, .stream: false
         }
     }
 }

@@ -118,9 +118,10 @@ package struct ManagedQueue {
     package func append(_ messages: [SinkMessage], creatingWith limits: QueueLimits? = nil)
         throws(QueueError) -> [Bool]
     {
-        let incarnation = try prepare(limits)
-        // The queue ignores these limits. Without terms, it would never page its entries out.
-        let terms = InsertTerms(limits: QueueLimits(bytes: 0, .refuse))
+        // Only a tenant's queue is created by the insert, and takes its limits from the terms.
+        // Without terms, no queue would page its entries out.
+        let incarnation = try QueueRole(name.clientID).livesWithTenant ? 0 : prepare(limits)
+        let terms = InsertTerms(limits: limits ?? .unbounded)
         let (outcomes, displaced) = try insert(messages, incarnation, terms) { _ in
             DeliveryOptions(qos: 1)
         }
@@ -211,6 +212,18 @@ package struct ManagedQueue {
     package func countDropped(_ count: Int, _ reason: DropReason, _ cause: String) {
         guard count > 0 else { return }
         channel.send(request(.dropped(reason, count: count, cause: cause)), isExpected: false)
+    }
+
+    /// Appends a tenant's messages to the queues of a sink. The result is that of `append`.
+    package static func append(
+        _ messages: [SinkMessage], to sink: StoredConnector, of tenant: TenantName,
+        _ channel: NodeChannel
+    ) throws(QueueError) -> [Bool] {
+        guard let limits = sink.tenantQueueLimits else {
+            return try append(messages, to: sink, channel)
+        }
+        let queue = ManagedQueue(sink.queue(of: tenant), channel)
+        return try queue.append(messages, creatingWith: limits)
     }
 
     /// Appends each message to its partition of a sink. The result is that of `append`.

@@ -62,7 +62,7 @@ extension NodeChannel {
             guard old?.record.isDeleted != true else {
                 throw QueueError(.conflict, "\(subject) is being deleted; retry when it is gone")
             }
-            if !new.isDeleted, let obstacle = configuration.obstacle(toRecordsOf: new.tenant) {
+            if !new.isDeleted, let obstacle = new.owningTenant.flatMap(configuration.obstacle) {
                 throw QueueError(.conflict, obstacle)
             }
             if !new.isDeleted { try new.check(replacing: old?.record, in: configuration) }

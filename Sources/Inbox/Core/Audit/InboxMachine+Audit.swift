@@ -66,7 +66,7 @@ extension InboxMachine {
         let isDeleted: Bool? =
             switch QueueRole(session.pointee.bytes.clientID) {
             // The subscription of an embedding program has no definition, and expires instead.
-            case .sink:
+            case .sink, .tenantSink:
                 session.pointee.kind == .stored && session.pointee.expirySeconds == .max
                     ? false : nil
             case .stream: session.pointee.extras?.stream?.isDeleted

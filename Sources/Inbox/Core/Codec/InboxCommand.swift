@@ -45,6 +45,8 @@ package enum InboxCommand: Equatable, Sendable {
     indirect case handOver(HandOverCommand)
     indirect case purge(PurgeCommand)
     indirect case withdraw(WithdrawCommand)
+    /// From `ClusterVersion.hasSinksForAllTenants`.
+    indirect case finish(FinishCommand)
 
     /// The raw values are part of the wire format and are never reused.
     enum Kind: UInt8 {
@@ -53,7 +55,7 @@ package enum InboxCommand: Equatable, Sendable {
         case groupJoin, groupLeave, groupTake, limits, pageIn, groupPresence, forgetSources
         case defineStream, purgeStream, feed, declareGroup, delay, cancelDelayed
         case audit, markStreamLoss, keepReplays, groupRemove, eraseStream, handOver, purge
-        case withdraw
+        case withdraw, finish
     }
 
     var kind: Kind {
@@ -92,6 +94,7 @@ package enum InboxCommand: Equatable, Sendable {
         case .handOver: .handOver
         case .purge: .purge
         case .withdraw: .withdraw
+        case .finish: .finish
         }
     }
 
@@ -138,6 +141,7 @@ package enum InboxCommand: Equatable, Sendable {
         case .handOver(let command): command.encode(into: &writer)
         case .purge(let command): command.encode(into: &writer)
         case .withdraw(let command): command.encode(into: &writer)
+        case .finish(let command): command.encode(into: &writer)
         case .delay(let command): command.encode(into: &writer)
         case .audit(let command): command.encode(into: &writer)
         case .markStreamLoss(let partition, let wall):
@@ -196,6 +200,7 @@ package enum InboxCommand: Equatable, Sendable {
             case .handOver: .handOver(HandOverCommand(&fields))
             case .purge: .purge(PurgeCommand(&fields))
             case .withdraw: .withdraw(WithdrawCommand(&fields))
+            case .finish: .finish(FinishCommand(&fields))
             case .delay: .delay(DelayCommand(&fields))
             case .audit: .audit(AuditCommand(&fields))
             case .keepReplays:

@@ -170,6 +170,8 @@ package enum InboxLimits {
     /// without and with a connected subscriber.
     package static let residentEntriesOffline = 256
     package static let residentEntriesConnected = 65_536
+    /// The same for a queue whose reader fetches its messages. Each tenant may have one.
+    package static let residentEntriesFetched = 1_024
     /// An offline queue with more messages is parked: it keeps no index in memory. A shorter one
     /// is delivered without the commit that loads an index.
     package static let unparkedMessagesMax = 8

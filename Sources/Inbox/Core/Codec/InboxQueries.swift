@@ -60,6 +60,9 @@ package enum InboxQuery: Equatable, Sendable {
     case shortcut(ShortcutQuery)
     /// Returns a `WithdrawalPage`.
     indirect case withdrawals(WithdrawalQuery)
+    /// These exist from `ClusterVersion.hasSinksForAllTenants`.
+    indirect case tenantBacklogs(TenantBacklogQuery)
+    indirect case fetch(TenantFetchQuery)
 
     enum Kind: UInt8 {
         case backlogs = 40
@@ -68,6 +71,7 @@ package enum InboxQuery: Equatable, Sendable {
         case streamState, streamRead, streamTail, replays, declaration, delayed, login, slice
         case groupState
         case streamReaders = 41, streamEnd, droppedRetained, shortcut, withdrawals
+        case tenantBacklogs, fetch
     }
 
     private var kind: Kind {
@@ -101,6 +105,8 @@ package enum InboxQuery: Equatable, Sendable {
         case .droppedRetained: .droppedRetained
         case .shortcut: .shortcut
         case .withdrawals: .withdrawals
+        case .tenantBacklogs: .tenantBacklogs
+        case .fetch: .fetch
         }
     }
 
@@ -143,6 +149,8 @@ package enum InboxQuery: Equatable, Sendable {
         case .progress(let query): query.encode(into: &writer)
         case .shortcut(let query): query.encode(into: &writer)
         case .withdrawals(let query): query.encode(into: &writer)
+        case .tenantBacklogs(let query): query.encode(into: &writer)
+        case .fetch(let query): query.encode(into: &writer)
         case .outboxOutcome(let session, let packetID):
             session.encode(into: &writer)
             writer.append(bigEndian: packetID)
@@ -185,6 +193,8 @@ package enum InboxQuery: Equatable, Sendable {
             case .droppedRetained: .droppedRetained(SessionName(&fields))
             case .shortcut: .shortcut(ShortcutQuery(&fields))
             case .withdrawals: .withdrawals(WithdrawalQuery(&fields))
+            case .tenantBacklogs: .tenantBacklogs(TenantBacklogQuery(&fields))
+            case .fetch: .fetch(TenantFetchQuery(&fields))
             case .replays: .replays(SessionName(&fields))
             case .records:
                 .records(

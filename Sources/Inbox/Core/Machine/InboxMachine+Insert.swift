@@ -41,6 +41,7 @@ extension InboxMachine {
         guard findReceivers(fields) else {
             return output.result.append(status: .malformed)
         }
+        if found.mayLackTenantQueues { openTenantQueues(fields, position, output) }
         output.result.append(status: .ok)
         output.result.append(bigEndian: UInt32(found.sessions.count))
         var dropped: [InsertResult.Dropped] = []
@@ -139,6 +140,7 @@ extension InboxMachine {
                         index = -1
                     }
                 }
+                if index < 0, receiver.incarnation == 0 { found.mayLackTenantQueues = true }
                 found.sessions.append(index)
                 left -= 1
             }
@@ -426,6 +428,10 @@ struct FoundReceivers {
     /// For each message, the lowest bucket of its receivers, and the number of messages after it
     /// that continue its `InsertRun`.
     fileprivate var messages: [(bucket: UInt16, repeats: UInt16)] = []
+    /// Whether a receiver without an incarnation was not found since `openTenantQueues` last ran.
+    var mayLackTenantQueues = false
+
+    mutating func set(_ record: Int32, at receiver: Int) { sessions[receiver] = record }
 
     /// Adds a message whose receivers have been added, and the messages that repeat it.
     @inline(__always)

@@ -20,13 +20,19 @@ extension InboxMachine {
         if limits.displacesMessages, messagesMax <= InboxLimits.unpagedDropOldestMax { return .max }
         let most =
             session.pointee.hasConnectedSubscriber
-            ? InboxLimits.residentEntriesConnected : InboxLimits.residentEntriesOffline
+            ? InboxLimits.residentEntriesConnected : residentEntriesUnattached(index)
         return min(most, max(Int(messagesMax) / 4, 4))
     }
 
     /// An offline queue that is not parked loads entries until it has this many in memory.
     func residentMinOffline(_ index: Int32) -> Int {
-        min(residentMax(index), InboxLimits.residentEntriesOffline) / 2
+        min(residentMax(index), residentEntriesUnattached(index)) / 2
+    }
+
+    @inline(__always)
+    private func residentEntriesUnattached(_ index: Int32) -> Int {
+        sessions[index].pointee.role.livesWithTenant
+            ? InboxLimits.residentEntriesFetched : InboxLimits.residentEntriesOffline
     }
 
     /// Where a new entry goes.

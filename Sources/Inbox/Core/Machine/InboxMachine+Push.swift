@@ -377,6 +377,13 @@ extension ByteWriter {
         append(bigEndian: count)
     }
 
+    /// Appends a `PushMessage` that only wakes a reader: its one entry has no sequence or record.
+    mutating func append(wakeUpOf token: UInt64) {
+        let nothing = UnsafeRawBufferPointer(start: nil, count: 0)
+        append(pushTo: token, epoch: 0, count: 1)
+        append(pushed: 0, flags: 0, nothing, nothing)
+    }
+
     /// Appends one entry of a `PushMessage`.
     fileprivate mutating func append(
         pushed sequence: UInt64, flags: UInt8, _ ids: UnsafeRawBufferPointer,

@@ -227,6 +227,8 @@ extension InboxMachine {
         if session.pointee.role.countsAsStoredSession {
             if session.pointee.kind == .stored { countStored(tenant, -1) }
             if kind == .stored { countStored(tenant, 1) }
+        } else if session.pointee.role.livesWithTenant {
+            if kind == .stored { tenantQueues.add(index) } else { tenantQueues.remove(index) }
         }
         if session.pointee.kind == .group { groupRecords.remove(index) }
         if kind == .group { groupRecords.insert(index) }

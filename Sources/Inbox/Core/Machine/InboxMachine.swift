@@ -56,6 +56,7 @@ package final class InboxMachine: RangeMachine {
     var expiryScans = ExpiryScans()
     var expiryReports = ExpiryReports()
     var streams = RangeStreams()
+    var tenantQueues = TenantQueueIndex()
     var delayedBytes = 0
     /// See `setDateOffset`.
     package internal(set) var dateOffset: Int64?
@@ -182,6 +183,7 @@ package final class InboxMachine: RangeMachine {
         case .audit(let command): audit(command, output)
         case .purge(let command): purge(command, position, output)
         case .withdraw(let command): withdraw(command, output)
+        case .finish(let command): finish(command, output)
         case .markStreamLoss(let name, let wall): markStreamLoss(name, until: wall, output)
         }
     }
@@ -235,6 +237,8 @@ package final class InboxMachine: RangeMachine {
             case .droppedRetained(let session): showDroppedRetained(session, ticket, output)
             case .shortcut(let query): shortcut(query, ticket, output)
             case .withdrawals(let query): searchWithdrawals(query, ticket, output)
+            case .tenantBacklogs(let query): tenantBacklogs(query, ticket, output)
+            case .fetch(let query): fetch(query, ticket, output)
             case .login(let session): showLogin(session, ticket, output)
             case .show(let session): show(session, ticket, output)
             case .subscriptions(let session, let skip):
@@ -337,6 +341,7 @@ package final class InboxMachine: RangeMachine {
         (waitingPumps, nextPump) = ([], 0)
         restartsReadsAt = nil
         expiryScans = ExpiryScans()
+        tenantQueues.forgetWakers()
         owners.removeAll(&tenants)
         owners.earlyPushes.sendAll(output.sendBuffer)
         if let position { owners.earlyPushes.ledTerm = position.term }

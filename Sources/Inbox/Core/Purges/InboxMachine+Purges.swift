@@ -9,11 +9,12 @@ import RangeAPI
 /// | persistent session | ends, and its queue is dropped | ends as if it had expired |
 /// | will | discarded | published |
 /// | shared group | ends, and its queue is dropped | stays |
+/// | queue in a sink for all tenants | ends, and is dropped | stays |
 /// | idempotency keys | removed | stay |
 /// | delayed messages | counted; `cancelDelayed` removes them | not counted; likewise |
 /// | outbox, hand-over, route changes | counted until they are complete | continue |
 ///
-/// The queues of sinks, streams and declared groups go with their definitions.
+/// The queues of other sinks, streams and declared groups go with their definitions.
 extension InboxMachine {
     func purge(_ command: PurgeCommand, _ position: ApplyPosition, _ output: MachineOutput) {
         let (records, next) = slice(
@@ -42,6 +43,7 @@ extension InboxMachine {
 
     private func hasTenantData(_ index: Int32) -> Bool {
         let session = sessions[index]
+        if session.pointee.role.livesWithTenant { return session.pointee.kind == .stored }
         guard !session.pointee.role.isHiddenFromSessions, session.pointee.declaration == nil else {
             return false
         }
@@ -54,8 +56,11 @@ extension InboxMachine {
     private func count(_ index: Int32, in result: inout PurgeResult) {
         let session = sessions[index]
         result.records += 1
-        if session.pointee.kind == .stored { result.sessions += 1 }
-        if session.pointee.kind == .group, backlog(index).messages > 0 { result.backlogs += 1 }
+        if session.pointee.kind == .group || session.pointee.role.livesWithTenant {
+            if backlog(index).messages > 0 { result.backlogs += 1 }
+        } else if session.pointee.kind == .stored {
+            result.sessions += 1
+        }
         result.delayedMessages += session.pointee.extras?.delayed?.count ?? 0
         result.newest = max(result.newest, session.pointee.incarnation, 1)
     }
@@ -69,6 +74,10 @@ extension InboxMachine {
             if sessions[index].pointee.declaration == nil { stopAwaitingMembers(index) }
             if members.isEmpty { lastMemberLeft(index, position, output) }
             for member in members.reversed() { _ = removeMember(index, member, position, output) }
+        case .stored where sessions[index].pointee.role.livesWithTenant:
+            CoverageMark.tenantQueuePurged.reach()
+            endSession(index, position, output, .purged)
+            putMetaOrRemove(index, output)
         case .stored, .willOnly:
             terminate(index, publishesWill: false, position, output)
         case .residue:

@@ -37,7 +37,7 @@ package struct PurgeCommand: Equatable, Sendable, WireRecord {
 package struct PurgeResult: Equatable, Sendable, InboxResponse {
     /// The persistent sessions.
     package internal(set) var sessions = 0
-    /// The shared groups with queued messages.
+    /// The shared groups, and the queues in sinks for all tenants, that have messages.
     package internal(set) var backlogs = 0
     package internal(set) var delayedMessages = 0
     /// All records with something that the purge must remove or wait for.

@@ -60,12 +60,18 @@ extension InboxMachine {
             let limit = max(1, min(limit, InboxLimits.listPageMax))
             select(queue, of: index, from: first, limit: limit, &page, &peek)
         }
+        read(page, of: index, for: peek, output)
+    }
+
+    /// Reads the rows of a page, and responds with its messages.
+    func read(_ page: EntryPage, of index: Int32, for query: PendingPeek, _ output: MachineOutput) {
+        var peek = query
         peek.entries = page.entries
         guard !page.keys.isEmpty else { return peek.complete([], output) }
         switch hasRoomForRead ? output.requestRoom(forResponse: page.bytes) : .exhausted {
         case .available: _ = read(index, page.keys, byteCount: page.bytes, .peek(peek), output)
         case .later: break
-        case .exhausted: output.respond(ticket) { $0.append(status: .crowded) }
+        case .exhausted: output.respond(peek.ticket) { $0.append(status: .crowded) }
         }
     }
 

@@ -38,6 +38,8 @@ package struct ConnectorRequest: Equatable, Sendable, WireMessage {
         /// Like `insertState`, and also pending while that revision of the configuration is not in
         /// force or a retained message is on its way.
         case purgeState(WorkerIndex, ageNanoseconds: UInt64, revision: UInt64)
+        /// Sends the query to the range of its first bucket. The response is `bytes`.
+        case tenantBacklogs(TenantBacklogQuery)
     }
 
     /// Whether messages are still on their way from a worker to queues and streams.
@@ -51,7 +53,7 @@ package struct ConnectorRequest: Equatable, Sendable, WireMessage {
     private enum Kind: UInt8, WireValue {
         case command = 1
         case query, credit, subscribe, unsubscribe, dropped, report, streamBudget, streamReaders
-        case insertState, purgeState
+        case insertState, purgeState, tenantBacklogs
     }
 
     /// Its client ID begins with a zero byte. A query within a node may name a client's session.
@@ -79,6 +81,7 @@ package struct ConnectorRequest: Equatable, Sendable, WireMessage {
         case .insertState(let worker, let age): wire.put(Kind.insertState, worker, age)
         case .purgeState(let worker, let age, let revision):
             wire.put(Kind.purgeState, worker, age, revision)
+        case .tenantBacklogs(let query): wire.put(Kind.tenantBacklogs, query)
         }
     }
 
@@ -100,7 +103,15 @@ package struct ConnectorRequest: Equatable, Sendable, WireMessage {
             case .insertState: .insertState(wire.read(), ageNanoseconds: wire.read())
             case .purgeState:
                 .purgeState(wire.read(), ageNanoseconds: wire.read(), revision: wire.read())
+            case .tenantBacklogs: .tenantBacklogs(wire.read())
             }
         return Self(queue, action)
+    }
+}
+
+extension NodeRequest {
+    package static func tenantBacklogs(_ query: TenantBacklogQuery) -> NodeRequest {
+        let queue = AdminSessionName(tenant: .standard, clientID: query.queueID)
+        return .connector(ConnectorRequest(queue, .tenantBacklogs(query)))
     }
 }

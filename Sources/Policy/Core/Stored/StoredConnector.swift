@@ -7,8 +7,8 @@ import Base
 ///   name:   sink/NAME or source/NAME
 ///   value:  number u64 | partitions u8 | flags u8 (1 paused, 2 deleted, 4 awaits retained,
 ///           8 overrides origin, 16 has handover, 32 paused by a restore, 64 has earlier
-///           selections) | ID offset u64 | tenant | 0 | [ handover | ] [ earlier selections | ]
-///           definition
+///           selections) | ID offset u64 | tenant, or * for all | 0 | [ routes, for * | ]
+///           [ handover | ] [ earlier selections | ] definition
 /// ```
 package struct StoredConnector: StoredRecord {
     /// Whether messages leave the cluster or enter it.
@@ -18,11 +18,15 @@ package struct StoredConnector: StoredRecord {
 
     package static let kind = StoredKind.connector
     package static let partitionsMax = 64
+    private static let allTenantsText = "*"
     private static let definitionBytesMax = 1 << 20
 
     package let role: Role
     package let name: String
-    package let tenant: TenantName
+    /// Nil in a sink for all tenants, which thus equals no tenant in a comparison.
+    package let tenant: TenantName?
+    /// Set exactly if `tenant` is nil.
+    package let allTenants: AllTenantsRoutes?
     /// A random number that distinguishes the queues from those of earlier records with this name.
     package let number: UInt64
     package let partitions: Int
@@ -50,15 +54,37 @@ package struct StoredConnector: StoredRecord {
         _ role: Role, name: String, tenant: TenantName, number: UInt64, partitions: Int,
         definition: [UInt8]
     ) {
+        self.init(role, name, tenant, nil, number, partitions, definition)
+    }
+
+    package init(
+        sinkForAllTenants name: String, _ routes: AllTenantsRoutes, number: UInt64, partitions: Int,
+        definition: [UInt8]
+    ) {
+        self.init(.sink, name, nil, routes, number, partitions, definition)
+    }
+
+    private init(
+        _ role: Role, _ name: String, _ tenant: TenantName?, _ allTenants: AllTenantsRoutes?,
+        _ number: UInt64, _ partitions: Int, _ definition: [UInt8]
+    ) {
         self.role = role
         self.name = name
         self.tenant = tenant
+        self.allTenants = allTenants
         self.number = number
         self.partitions = partitions
         self.definition = definition
     }
 
     package var key: StoredKey { .connector(role, name) }
+
+    /// The tenant of its partitions' queues. In a sink for all tenants, those stay empty and only
+    /// decide who owns each partition.
+    package var homeTenant: TenantName { tenant ?? .standard }
+
+    /// The tenant as its definition spells it.
+    package var tenantText: String { tenant?.text ?? Self.allTenantsText }
 
     package var forwardsMessages: Bool { !isPaused && !isPausedByRestore }
 
@@ -84,21 +110,24 @@ package struct StoredConnector: StoredRecord {
         if isPausedByRestore { flags |= 32 }
         let selections = earlier.entries.isEmpty ? [] : earlier.encoded
         if !selections.isEmpty { flags |= 64 }
-        let rest = (handover?.encoded ?? []) + selections + definition
+        let rest = [allTenants?.encoded ?? [], handover?.encoded ?? [], selections, definition]
         let head = number.bigEndianBytes + [UInt8(clamping: partitions), flags]
-        return Array([head, idOffset.bigEndianBytes, tenant.bytes, [0], rest].joined())
+        return Array(([head, idOffset.bigEndianBytes, Array(tenantText.utf8), [0]] + rest).joined())
     }
 
     package init?(key: StoredKey, value: [UInt8]) {
         let parts = String(decoding: key.name, as: UTF8.self).split(separator: "/")
         guard parts.count == 2, let role = Role(rawValue: String(parts[0])),
-            let end = value.dropFirst(18).firstIndex(of: 0),
-            let tenant = TenantName(String(decoding: value[18..<end], as: UTF8.self))
+            let end = value.dropFirst(18).firstIndex(of: 0)
         else { return nil }
+        let text = String(decoding: value[18..<end], as: UTF8.self)
+        let (tenant, rest) = (TenantName(text), Array(value[(end + 1)...]))
+        let isForAll = role == .sink && text == Self.allTenantsText
+        let routes = isForAll ? rest.withRawSpan({ try? AllTenantsRoutes($0) }) : nil
+        guard tenant != nil || routes != nil else { return nil }
         self.init(
-            role, name: String(parts[1]), tenant: tenant,
-            number: UInt64(bigEndianBytes: value[...]), partitions: Int(value[8]),
-            definition: Array(value[(end + 1)...]))
+            role, String(parts[1]), tenant, routes, UInt64(bigEndianBytes: value[...]),
+            Int(value[8]), Array(rest.dropFirst(routes?.encoded.count ?? 0)))
         if value[9] & 16 != 0 {
             guard let found = definition.withRawSpan({ try? SinkHandover($0) }),
                 found.has(partitions, found.queueStarts, found.queueEnds)
@@ -120,5 +149,13 @@ package struct StoredConnector: StoredRecord {
         awaitsRetained = value[9] & 4 != 0
         overridesOrigin = value[9] & 8 != 0
         isPausedByRestore = value[9] & 32 != 0
+    }
+}
+
+extension StoredChange {
+    /// Whether it stores a record that needs `ClusterVersion.hasSinksForAllTenants`.
+    package var storesSinkForAllTenants: Bool {
+        guard key.kind == .connector, let value else { return false }
+        return StoredConnector(key: key, value: value)?.allTenants != nil
     }
 }

@@ -4,6 +4,7 @@ import Policy
 
 /// A group's queue ignores the declaration of an earlier revision.
 extension StoredGroup: ManagedDefinition {
+    package var owningTenant: TenantName? { tenant }
     package var managedQueues: [AdminSessionName] { [queue, deadLetterQueue] }
 
     package func check(replacing old: StoredGroup?, in all: StoredConfiguration) throws(QueueError)

@@ -9,7 +9,8 @@ import Policy
 /// A change is stored first, and a `Reconciler` then applies it to the queues. A deletion is stored
 /// as a tombstone, which is removed after the queues.
 package protocol ManagedDefinition: StoredRecord {
-    var tenant: TenantName { get }
+    /// Nil for a sink for all tenants.
+    var owningTenant: TenantName? { get }
     /// Names it in errors and in the log.
     var subject: String { get }
     var isDeleted: Bool { get set }

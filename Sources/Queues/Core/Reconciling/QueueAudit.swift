@@ -66,6 +66,10 @@ package struct QueueAudit: Procedure {
 
     private func corrections(_ configuration: StoredConfiguration) -> [NodeRequest] {
         let defined = Set(configuration.definitions.flatMap(\.record.managedQueues))
+        let sinks = configuration.connectors.map(\.record).filter {
+            $0.allTenants != nil && !$0.isDeleted
+        }
+        let inAnyTenant = Set(sinks.flatMap { [$0.tenantQueueID, $0.tenantLettersID] })
         var isDeleted: [AdminSessionName: Bool] = [:]
         var requests: [NodeRequest] = []
         for queue in found {
@@ -74,7 +78,7 @@ package struct QueueAudit: Procedure {
             }
             let name = AdminSessionName(tenant: tenant, clientID: queue.name.clientID)
             isDeleted[name] = queue.isDeleted
-            if !queue.isDeleted, !defined.contains(name) {
+            if !queue.isDeleted, !defined.contains(name), !inAnyTenant.contains(name.clientID) {
                 requests += Self.removal(ofOrphan: name, configuration)
             }
         }
@@ -88,7 +92,7 @@ package struct QueueAudit: Procedure {
         -> [NodeRequest]
     {
         switch QueueRole(name.clientID) {
-        case .sink: return [request(.removal(of: name.inboxName), name)]
+        case .sink, .tenantSink: return [request(.removal(of: name.inboxName), name)]
         case .stream:
             return [
                 request(.defineStream(DefineStreamCommand(name.inboxName, generation: .max)), name)

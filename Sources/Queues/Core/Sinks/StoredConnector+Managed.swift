@@ -9,6 +9,7 @@ import Sinks
 /// A sink's queue is created and changed only for its reader, whose epoch fences earlier readers.
 /// Anybody may delete it.
 extension StoredConnector: ManagedDefinition {
+    package var owningTenant: TenantName? { tenant }
     package var managedQueues: [AdminSessionName] { queues + [deadLetterQueue] }
 
     package func check(replacing old: StoredConnector?, in all: StoredConfiguration)
@@ -16,7 +17,8 @@ extension StoredConnector: ManagedDefinition {
     {
         if let old, old.tenant != tenant || old.partitions != partitions {
             let field =
-                old.tenant == tenant ? "partitions is \(old.partitions)" : "tenant is \(old.tenant)"
+                old.tenant == tenant
+                ? "partitions is \(old.partitions)" : "tenant is \(old.tenantText)"
             throw QueueError(
                 .definitionInvalid,
                 "\(field), and cannot be changed; keep it, or create another \(role)")

@@ -4,6 +4,7 @@ import Policy
 
 /// A partition ignores the commands of an earlier revision, and all commands once it is deleted.
 extension StoredStream: ManagedDefinition {
+    package var owningTenant: TenantName? { tenant }
     package var managedQueues: [AdminSessionName] {
         (0..<partitions).map {
             AdminSessionName(

@@ -13,6 +13,8 @@ extension AdminHandler {
         switch request.action {
         case .command(let bytes): relay(command: bytes, at: key, ticket)
         case .query(let bytes): relay(query: bytes, at: key, ticket)
+        case .tenantBacklogs(let query):
+            relay(query: InboxQuery.tenantBacklogs(query).encoded, at: query.routingKey, ticket)
         case .credit(let bytes):
             _ = key.withRawSpan { key in
                 services.client.send(

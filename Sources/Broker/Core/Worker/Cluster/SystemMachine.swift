@@ -55,7 +55,9 @@ package final class SystemMachine: RangeMachine {
             position.version.remembersDeletedTenants
                 || !batch.contains(where: { $0.key.kind == .deletedTenant }),
             position.version.storesLoginRequirement
-                || !batch.contains(where: { $0.key.kind == .loginRequirement })
+                || !batch.contains(where: { $0.key.kind == .loginRequirement }),
+            position.version.hasSinksForAllTenants
+                || !batch.contains(where: \.storesSinkForAllTenants)
         else { return }
         let outcome = change {
             $0.apply(batch, in: position.version) { Self.write($0, $1, output) }
