@@ -24,7 +24,7 @@ package struct ConnectorStatusBody: ResponseBody {
             release6: record.followsRelease6(in: stored))
         let outline = parsed?.outline
         name = record.name
-        tenant = record.tenant.text
+        tenant = record.tenantText
         kind = outline?.kind ?? ""
         summary = outline?.summary ?? ""
         topics = outline?.topics ?? []

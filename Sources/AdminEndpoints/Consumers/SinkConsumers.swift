@@ -39,7 +39,7 @@ enum SinkConsumers {
     private static func consumer(_ status: ConnectorStatus, at instant: Instant, now: WallTime)
         -> Consumer
     {
-        var sink = Consumer(Consumer.ID(.sink, status.record.name, in: status.record.tenant))
+        var sink = Consumer(Consumer.ID(.sink, status.record.name, in: status.record.homeTenant))
         let queues = status.partitions.map(\.queue)
         let reports = status.partitions.map(\.report)
         if status.deadLetters.isBacklogKnown { sink.deadLetters = status.deadLetters.messages }

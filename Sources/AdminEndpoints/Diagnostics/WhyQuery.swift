@@ -37,7 +37,7 @@ struct WhyQuery: Sendable {
         let sink = try request.query("sink").map { name throws(Problem) in
             try SinkEndpoint(role: .sink).find(name, request)
         }
-        let tenant = try request.tenant(named: sink?.record.tenant.text ?? request.query("tenant"))
+        let tenant = try request.tenant(named: sink?.record.tenant?.text ?? request.query("tenant"))
         let named = try Self.name("client", request)
         guard (named == nil) != (sink == nil) else {
             throw .badRequest("queryInvalid", "either 'client' or 'sink' is required")

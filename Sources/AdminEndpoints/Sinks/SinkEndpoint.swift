@@ -45,7 +45,7 @@ struct SinkEndpoint {
         guard let found = try request.storedConfiguration().connector(role, name),
             tenant == nil || tenant == found.record.tenant
         else { throw .notFound("\(role) '\(name)'") }
-        request.audit.note(found.record.tenant)
+        if let tenant = found.record.tenant { request.audit.note(tenant) }
         return found
     }
 
@@ -113,7 +113,7 @@ struct SinkEndpoint {
         let condition = try request.condition(on: .connector(role, request.parameters[0]))
         if try request.flag("checkLoss") == true { return try await checkLoss(definition, request) }
         let acceptsLoss = try request.flag("acceptLoss") == true
-        request.audit.note(definition.record(number: 0).tenant)
+        if let tenant = definition.record(number: 0).tenant { request.audit.note(tenant) }
         request.audit.describe("\(definition.outline.kind) \(definition.outline.summary)")
         let (status, isNew, warnings) = try await run(request) {
             try $0.put(definition, pauses: pauses, acceptsLoss: acceptsLoss, if: condition)

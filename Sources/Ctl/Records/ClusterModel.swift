@@ -133,7 +133,7 @@ struct ClusterModel {
         if let stream = new as? StoredStream {
             try StreamQuota(
                 clusterBytes: limit(\.streamBytes),
-                tenantBytes: tenants.settings(for: new.tenant).totalStreamBytes
+                tenantBytes: tenants.settings(for: stream.tenant).totalStreamBytes
             ).check(stream, replacing: old as? StoredStream, among: records.streams().map(\.record))
         }
         guard let connector = new as? StoredConnector else { return }

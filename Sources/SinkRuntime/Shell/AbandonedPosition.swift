@@ -60,7 +60,7 @@ struct AbandonedPosition {
         from cursor: StreamCursor, by reader: SinkPosition, _ configuration: StoredConfiguration
     ) throws(QueueError) -> UInt64 {
         guard cursor.layout.number != Self.nextStreamNumber else { return 0 }
-        let record = configuration.stream(cursor.layout.name, in: run.record.tenant)?.record
+        let record = configuration.stream(cursor.layout.name, in: run.record.homeTenant)?.record
         guard let record, !record.isDeleted, record.layout == cursor.layout else {
             return try unreadInDeletedStream(from: cursor)
         }
@@ -74,7 +74,7 @@ struct AbandonedPosition {
 
     /// A partition whose end is not known counts as one message.
     private func unreadInDeletedStream(from cursor: StreamCursor) throws(QueueError) -> UInt64 {
-        let tenant = run.record.tenant
+        let tenant = run.record.homeTenant
         var count: UInt64 = 0
         for (number, offset) in cursor.offsets.enumerated() where position.reads(number) {
             let name = cursor.layout.partition(number, of: tenant.bytes)

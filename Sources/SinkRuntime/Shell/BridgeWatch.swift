@@ -57,7 +57,7 @@ struct BridgeWatch {
         message.publisher = run.record.publisher
         message.qos = .atLeastOnce
         message.retain = true
-        var publish = AdminPublish(tenant: run.record.tenant, message: message)
+        var publish = AdminPublish(tenant: run.record.homeTenant, message: message)
         publish.isSystem = true
         channel.beginBatch()
         published = isConnected

@@ -48,7 +48,7 @@ struct LocalPublish {
                 (message.publisher, message.payload) = (publisher, source.payload)
                 message.expirySeconds = source.expiry
                 message.properties = AdminProperties(encoded: source.properties) ?? .init()
-                let publish = AdminPublish(tenant: record.tenant, message: message)
+                let publish = AdminPublish(tenant: record.homeTenant, message: message)
                 let number = channel.send(.publish(publish))
                 guard let response = channel.take(number) else {
                     requests.append(.open(number))

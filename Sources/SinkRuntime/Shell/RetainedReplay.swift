@@ -36,7 +36,7 @@ struct RetainedReplay {
         }
         while position.filter < filters.count {
             guard channel.now < deadline else { return false }
-            var list = AdminList(tenant: record.tenant)
+            var list = AdminList(tenant: record.homeTenant)
             (list.pattern, list.cursor) = (filters[position.filter], position.cursor)
             list.limit = SinkLimits.retainedPage
             let page = try channel.call { [list] in $0.retainedTopics(list, $1) }
@@ -86,7 +86,7 @@ struct RetainedReplay {
 
     /// A deleted topic becomes a message without a payload.
     private func read(_ topics: [[UInt8]]) throws(QueueError) -> [AdminMessage] {
-        let tenant = record.tenant
+        let tenant = record.homeTenant
         let calls = topics.map { topic -> NodeCall<AdminRetained> in
             { $0.retained(tenant, topic: topic, $1) }
         }

@@ -35,7 +35,7 @@ package struct SinkMetrics {
     private let series: [MetricSeries?]
 
     init(_ record: StoredConnector, in registry: ServiceMetricRegistry) {
-        let labels = [record.tenant.text, record.role.rawValue, record.name]
+        let labels = [record.tenantText, record.role.rawValue, record.name]
         self.registry = registry
         names =
             Self.gauges.map { ($0, labels) } + Self.outcomes.map { (Self.messages, labels + [$0]) }

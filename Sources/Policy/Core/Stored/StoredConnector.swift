@@ -112,7 +112,8 @@ package struct StoredConnector: StoredRecord {
         if !selections.isEmpty { flags |= 64 }
         let rest = [allTenants?.encoded ?? [], handover?.encoded ?? [], selections, definition]
         let head = number.bigEndianBytes + [UInt8(clamping: partitions), flags]
-        return Array(([head, idOffset.bigEndianBytes, Array(tenantText.utf8), [0]] + rest).joined())
+        return Array(
+            ([head, idOffset.bigEndianBytes, Array(tenantText.utf8), [0]] + rest).joined())
     }
 
     package init?(key: StoredKey, value: [UInt8]) {

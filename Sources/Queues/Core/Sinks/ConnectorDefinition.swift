@@ -1,5 +1,6 @@
 import Inbox
 import MQTT
+import NodeAPI
 import Policy
 import Sinks
 
@@ -86,21 +87,30 @@ package enum ConnectorDefinition: Sendable {
     package func record(number: UInt64) -> StoredConnector {
         switch self {
         case .sink(let sink):
-            StoredConnector(
-                .sink, name: sink.name, tenant: sink.homeTenant, number: number,
+            guard let tenant = sink.tenant else {
+                let routes = AllTenantsRoutes(
+                    filters: sink.topics.map { Array($0.utf8) }, queueBytes: queueLimits.bytesMax,
+                    dropsOldest: sink.whenFull == .dropOldest)
+                return StoredConnector(
+                    sinkForAllTenants: sink.name, routes, number: number,
+                    partitions: sink.partitions, definition: sink.json)
+            }
+            return StoredConnector(
+                .sink, name: sink.name, tenant: tenant, number: number,
                 partitions: sink.partitions, definition: sink.json)
         case .source(let source):
-            StoredConnector(
+            return StoredConnector(
                 .source, name: source.name, tenant: source.tenant, number: number, partitions: 1,
                 definition: source.json)
         }
     }
 
-    /// The limits of each partition.
+    /// The limits of each partition, or of each tenant's queue in a sink for all tenants.
     package var queueLimits: QueueLimits {
         guard let sink else { return QueueLimits(bytes: 0, .refuse) }
         let standard = sink.whenFull == .dropOldest ? ManagementLimits.droppingQueueBytes : 0
-        return QueueLimits(bytes: (sink.queueBytes ?? standard) / sink.partitions, sink.whenFull)
+        let shares = sink.tenant == nil ? 1 : sink.partitions
+        return QueueLimits(bytes: (sink.queueBytes ?? standard) / shares, sink.whenFull)
     }
 
     package var deadLetterLimits: QueueLimits {
@@ -111,7 +121,7 @@ package enum ConnectorDefinition: Sendable {
     }
 
     package var subscriptions: [StoredSubscription] {
-        guard let sink, sink.source == nil else { return [] }
+        guard let sink, sink.source == nil, sink.tenant != nil else { return [] }
         return sink.topics.map { StoredSubscription(sinkFilter: $0, sink.whenFull) }
     }
 
@@ -136,12 +146,8 @@ extension QueueLimits {
     /// For an operator's change to the dead letters. The next letter restores their own limits.
     package static var unbounded: QueueLimits { QueueLimits(bytes: 0, .refuse) }
 
-    /// The limits of a sink's queue. 0 bytes means that only the node's budget applies.
     package init(bytes: Int, _ whenFull: SinkDefinition.WhenFull) {
-        // No queue gets this long. With 0, `QUEUE_NEARLY_FULL` would be reported only once.
-        self.init(
-            messagesMax: .max / 2, bytesMax: UInt64(bytes),
-            policy: whenFull == .refuse ? .backpressure : .dropOldest)
+        self.init(sinkBytes: UInt64(bytes), dropsOldest: whenFull == .dropOldest)
     }
 }
 

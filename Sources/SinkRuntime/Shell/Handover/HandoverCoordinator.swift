@@ -37,11 +37,14 @@ struct HandoverCoordinator {
     }
 
     private func nextState() throws(QueueError) -> SinkHandover? {
-        guard let stream = handover.stream(of: record.tenant, in: channel.configuration.snapshot)
+        guard
+            let stream = handover.stream(of: record.homeTenant, in: channel.configuration.snapshot)
         else {
             // `AbandonedPosition` counts what was unread in a deleted stream.
             let current = try channel.currentConfiguration()
-            guard handover.stream(of: record.tenant, in: current) == nil else { return handover }
+            guard handover.stream(of: record.homeTenant, in: current) == nil else {
+                return handover
+            }
             return try ConnectorDefinition.handover(after: record, in: current)
         }
         var next = handover

@@ -103,7 +103,7 @@ final class HandoverGate {
         throws(QueueError) -> [Entry]
     {
         let configuration = run.channel.configuration.snapshot
-        guard let stream = handover.stream(of: run.record.tenant, in: configuration) else {
+        guard let stream = handover.stream(of: run.record.homeTenant, in: configuration) else {
             return []
         }
         let isUndone = !undonePartitions.isEmpty

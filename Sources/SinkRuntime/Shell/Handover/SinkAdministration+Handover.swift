@@ -34,7 +34,8 @@ extension SinkAdministration {
     package func requireNoHandoverBacklog(in stream: StoredStream) throws(QueueError) {
         let all = try channel.currentConfiguration()
         for sink in all.connectors.map(\.record)
-        where !sink.isDeleted && sink.handover?.stream(of: sink.tenant, in: all)?.key == stream.key
+        where !sink.isDeleted
+            && sink.handover?.stream(of: sink.homeTenant, in: all)?.key == stream.key
         {
             try requireNoBacklog(sink, needing: stream)
         }
@@ -44,7 +45,7 @@ extension SinkAdministration {
     func requireNoHandoverBacklog(
         of old: StoredConnector, changingTo new: ConnectorDefinition, in all: StoredConfiguration
     ) throws(QueueError) {
-        guard let stream = old.handover?.stream(of: old.tenant, in: all),
+        guard let stream = old.handover?.stream(of: old.homeTenant, in: all),
             let wanted = new.sink?.source?.stream, wanted != stream.name
         else { return }
         try requireNoBacklog(old, needing: stream)
