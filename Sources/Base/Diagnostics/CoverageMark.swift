@@ -26,6 +26,8 @@ package enum CoverageMark: String, CaseIterable, Sendable {
     case sinkTakeover, sinkDeadLetter, sinkAcknowledgementRetry, sinkSkipsCopy
     case sinkSendsRestOfStream, groupDeadLetter, definitionConflict
     case tenantQueueCreated, tenantQueueWake, staleTenantAcknowledgement, tenantQueuePurged
+    case sinkQuiet, quietSinkWoken, rotationWoken, rotationPassesFullLetters
+    case rotationPurgedReadAhead
 
     /// Called on the thread that reaches a mark.
     package typealias Observer = @Sendable (CoverageMark) -> Void
