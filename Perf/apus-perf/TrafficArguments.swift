@@ -7,8 +7,9 @@ import PerfLoad
 
 /// General options that every command accepts.
 struct RunArguments: ParsableArguments {
-    @Option(help: "Comma-separated process IDs of the broker, for reading its CPU time and memory.")
-    var pid: String?
+    @Option(
+        help: "The broker's process IDs, for its CPU time and memory. Repeat it, or use commas.")
+    var pid: [String] = []
 
     @Option(help: "Apus admin address (such as 127.0.0.1:8091), for idle and fairness.")
     var admin: String?
@@ -146,9 +147,10 @@ extension LoadOptions {
             connection.interval.map { $0.value > 0 ? 1000 / $0.asMillisecondOption : 0 }
             ?? connection.connectsPerSecond
         openingMax = max(connection.inFlightConnects, 1)
-        brokerPIDs = try (run.pid ?? "").split(separator: ",").map { text in
+        brokerPIDs = []
+        for text in run.pid.flatMap({ $0.split(separator: ",") }) {
             guard let pid = Int32(text) else { throw ValidationError("--pid: invalid ID \(text)") }
-            return pid
+            if !brokerPIDs.contains(pid) { brokerPIDs.append(pid) }
         }
         guard ProcessProbe(brokerPIDs).isReadable else {
             throw ValidationError("--pid: process not found")

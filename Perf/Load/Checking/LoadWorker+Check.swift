@@ -92,7 +92,8 @@ extension LoadWorker {
         case nil: return countViolation(\.misrouted, client)
         case .impossible: return countViolation(\.corrupt, client)
         case .duplicate: return isRetained ? () : countDuplicate(client, stamp)
-        case .late: if !isRetained { countViolation(\.late, client) }
+        case .late:
+            if !isRetained, ledger.isOrdered(stamp.stream) { countViolation(\.late, client) }
         case .inOrder: break
         }
         if client.pointee.isRecalled {

@@ -19,6 +19,8 @@ final class ScenarioLedger {
 
     /// A member of a shared group.
     private struct Member {
+        /// The account of its tenant.
+        let row: Int
         /// By stream: the first message that the member can take with it when it leaves.
         var next: [UInt32]
         var leftAt: Instant?
@@ -35,7 +37,8 @@ final class ScenarioLedger {
     private let backlogAge: Duration
     /// By group: the index of this shard's first client.
     private let firstIndices: [Int]
-    /// By group, then by the client's position on this loop. A shared group has one account.
+    /// By group, then by the client's position on this loop. A shared group has one account for
+    /// each of its tenants.
     private var accounts: [[SubscriberAccount]]
     /// By group and position: since when the client waits; `distantFuture` if it does not read.
     private var waitingSince: [[Instant]]
@@ -64,7 +67,8 @@ final class ScenarioLedger {
         }
         accounts = routes.streams.enumerated().map { group, clients in
             let isShared = routes.isShared[group]
-            return stride(from: isShared ? 0 : loop, to: clients.count, by: plan.loops).map {
+            let (first, step) = isShared ? (0, 1) : (loop, plan.loops)
+            return stride(from: first, to: clients.count, by: step).map {
                 SubscriberAccount(streams: clients[$0], group: group, isShared: isShared)
             }
         }
@@ -83,8 +87,11 @@ final class ScenarioLedger {
             return
         }
         for group in accounts.indices {
-            for var account in accounts[group] {
-                for member in members[group].values where member.leftAt != nil {
+            let left = Dictionary(grouping: members[group].values.filter { $0.leftAt != nil }) {
+                $0.row
+            }
+            for (row, var account) in accounts[group].enumerated() {
+                for member in left[row] ?? [] {
                     account.abandon(from: member.next) { _ in .max }
                 }
                 for var tracked in account.streams where !isCounted(tracked.stream) {
@@ -109,7 +116,8 @@ final class ScenarioLedger {
     }
 
     private func row(of client: LoadClient) -> Int {
-        routes.isShared[Int(client.group)] ? 0 : position(of: client)
+        guard routes.isShared[Int(client.group)] else { return position(of: client) }
+        return routes.row(ofMember: Int(client.index), in: Int(client.group))
     }
 
     // MARK: Publishers
@@ -119,6 +127,8 @@ final class ScenarioLedger {
     private func overdueCount(_ stream: Int) -> UInt32 { UInt32(exchange.overdue.acquire(stream)) }
 
     func kind(of stream: UInt32) -> Int? { routes.senders[Int(stream)].kind }
+
+    func isOrdered(_ stream: UInt32) -> Bool { routes.senders[Int(stream)].isOrdered }
 
     func payloadBytes(of stream: UInt32) -> Int? {
         stream < routes.senders.count ? routes.senders[Int(stream)].payloadBytes : nil
@@ -151,7 +161,7 @@ final class ScenarioLedger {
         let earlier = members[group][client.index]
         if routes.isShared[group], earlier == nil || earlier?.leftAt != nil {
             let counts = accounts[group][row].streams.map { sentCount($0.stream) }
-            members[group][client.index] = Member(next: counts)
+            members[group][client.index] = Member(row: row, next: counts)
             if let earlier { accounts[group][row].abandon(from: earlier.next, sent: sentCount) }
         }
         accounts[group][row].connect(sent: sentCount) { plan.promises($0, to: group) }
@@ -179,7 +189,9 @@ final class ScenarioLedger {
         let group = Int(client.group)
         log?.recall(seat(of: client))
         guard let member = members[group][client.index] else { return }
-        accounts[group][0].abandon(from: member.next) { plan.promises($0, to: group) ? 0 : .max }
+        accounts[group][member.row].abandon(from: member.next) {
+            plan.promises($0, to: group) ? 0 : .max
+        }
     }
 
     /// The broker has `drain` to notice that a member's session has ended. Later messages are owed
@@ -189,11 +201,11 @@ final class ScenarioLedger {
             for (index, member) in members[group] where member.hasEnded {
                 guard let leftAt = member.leftAt, now - leftAt >= plan.drain else { continue }
                 members[group][index] = nil
-                if members[group].isEmpty {
-                    accounts[group][0].demand(sentCount)
-                    accounts[group][0].leave()
+                if !members[group].values.contains(where: { $0.row == member.row }) {
+                    accounts[group][member.row].demand(sentCount)
+                    accounts[group][member.row].leave()
                 }
-                accounts[group][0].abandon(from: member.next, sent: sentCount)
+                accounts[group][member.row].abandon(from: member.next, sent: sentCount)
             }
         }
     }

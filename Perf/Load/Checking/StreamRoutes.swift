@@ -59,6 +59,8 @@ struct StreamRoutes: Sendable {
         let isTracked: Bool
         /// Whether it uses QoS 1 or 2.
         let isAcknowledged: Bool
+        /// False if a message of QoS 0 may overtake that of the client's previous connection.
+        let isOrdered: Bool
         /// Its index among the groups, if it is one of several kinds of message.
         let kind: Int?
     }
@@ -67,8 +69,11 @@ struct StreamRoutes: Sendable {
     /// runs do.
     private static let pairsMax = LoadRun.trackersMax / 4
 
-    /// By group and client of this shard, in ascending order. A shared group has one list.
+    /// By group and client of this shard, in ascending order. A shared group has one list for each
+    /// of its tenants.
     private(set) var streams: [[[UInt32]]] = []
+    /// By shared group with several tenants, and by member.
+    private var memberRows: [Int: [Int]] = [:]
     private(set) var isShared: [Bool] = []
     /// The groups that may also get an unknown share of other streams.
     private(set) var partialReceivers: Set<Int> = []
@@ -79,11 +84,9 @@ struct StreamRoutes: Sendable {
 
     init(_ plan: LoadPlan) throws(ScenarioError) {
         var random = SeededRandom(seed: plan.seed)
-        var roots: [String: Level] = [:]
+        var roots: [[UInt8]: Level] = [:]
         for (number, group) in plan.groups.enumerated() {
-            let root = roots[group.tenant] ?? Level()
-            roots[group.tenant] = root
-            addPublishers(of: group, number, to: root, plan.target, &random)
+            addPublishers(of: group, number, to: &roots, plan.target, &random)
         }
         var pairs = 0
         for (number, group) in plan.groups.enumerated() {
@@ -92,16 +95,12 @@ struct StreamRoutes: Sendable {
             if shares, group.isOrdered, plan.loops > 1 {
                 throw ScenarioError("the order of \(group.name) can be checked only with --loops 1")
             }
+            let indices =
+                shares ? try addMembers(of: number, plan, &random) : Array(plan.share(of: number))
             var rows: [[UInt32]] = []
-            for index in shares ? 0..<1 : plan.share(of: number) {
-                var found = Matches()
-                for subscription in group.subscriptions {
-                    let filter = subscription.filter.text(
-                        group.values(index, plan.target, &random), &random)
-                    let hasPrefix = shares || filter.starts(with: "$stream/".utf8)
-                    let levels = Self.levels(filter).dropFirst(hasPrefix ? 2 : 0)
-                    roots[group.tenant]?.collect(levels, isRoot: true, into: &found)
-                }
+            for index in indices {
+                let found = Self.match(
+                    group, group.values(index, plan.target, &random), in: roots, &random)
                 let tracked = found.streams.filter { senders[Int($0)].isTracked }
                 guard Set(tracked).count == tracked.count else {
                     throw ScenarioError(
@@ -120,20 +119,68 @@ struct StreamRoutes: Sendable {
         }
     }
 
-    private mutating func addPublishers(
-        of group: ClientGroup, _ number: Int, to root: Level, _ target: TargetOptions,
+    /// The row in `streams` of a member of a shared group.
+    func row(ofMember index: Int, in group: Int) -> Int { memberRows[group]?[index] ?? 0 }
+
+    /// The members of each tenant share that tenant's messages. Returns the first member of each.
+    private mutating func addMembers(
+        of number: Int, _ plan: LoadPlan, _ random: inout SeededRandom
+    ) throws(ScenarioError) -> [Int] {
+        let group = plan.groups[number]
+        var rowOfTenant: [[UInt8]: Int] = [:]
+        var firsts: [Int] = []
+        var rows: [Int] = []
+        for index in 0..<group.count {
+            let tenant = group.tenant.text(group.values(index, plan.target, &random), &random)
+            let row = rowOfTenant[tenant] ?? firsts.count
+            if rowOfTenant.updateValue(row, forKey: tenant) == nil { firsts.append(index) }
+            rows.append(row)
+        }
+        guard firsts.count > 1 else { return firsts }
+        guard plan.clock == nil else {
+            throw ScenarioError(
+                "with --shard, the shared group \(group.name) needs one tenant; divide the group")
+        }
+        memberRows[number] = rows
+        return firsts
+    }
+
+    /// What the filters of one client match in its tenant.
+    private static func match(
+        _ group: ClientGroup, _ values: PatternValues, in roots: [[UInt8]: Level],
         _ random: inout SeededRandom
+    ) -> Matches {
+        var found = Matches()
+        guard !group.subscriptions.isEmpty, let root = roots[group.tenant.text(values, &random)]
+        else { return found }
+        for subscription in group.subscriptions {
+            let filter = subscription.filter.text(values, &random)
+            let hasPrefix = subscription.isShared || filter.starts(with: "$stream/".utf8)
+            root.collect(levels(filter).dropFirst(hasPrefix ? 2 : 0), isRoot: true, into: &found)
+        }
+        return found
+    }
+
+    private mutating func addPublishers(
+        of group: ClientGroup, _ number: Int, to roots: inout [[UInt8]: Level],
+        _ target: TargetOptions, _ random: inout SeededRandom
     ) {
         guard let publishing = group.publishing else { return }
+        let isAcknowledged = publishing.qos != .atMostOnce
         let sender = Sender(
             payloadBytes: publishing.payloadBytes, isTracked: publishing.isChecked,
-            isAcknowledged: publishing.qos != .atMostOnce, kind: group.owner == nil ? nil : number)
+            isAcknowledged: isAcknowledged, isOrdered: isAcknowledged || !group.connectsPerMessage,
+            kind: group.owner == nil ? nil : number)
         senders += repeatElement(sender, count: group.count)
         let isUnstamped = publishing.payload?.hasStamp == false
         if isUnstamped, !publishing.topic.isFixed { unstampedTopics = nil }
         let pattern = TextPattern(publishing.topic, replacingVaryingPartsWith: Level.varying)
         for index in 0..<group.count {
-            let topic = pattern.text(group.values(index, target, &random), &random)
+            let values = group.values(index, target, &random)
+            let tenant = group.tenant.text(values, &random)
+            let topic = pattern.text(values, &random)
+            let root = roots[tenant] ?? Level()
+            roots[tenant] = root
             root.insert(UInt32(publishing.firstStream + index), at: topic)
             if isUnstamped { unstampedTopics?.insert(BucketHash.hash(topic)) }
         }

@@ -34,6 +34,9 @@ struct LoadClient {
     /// Whether it returns only to empty its queue: see `Scenario.scaledDownGroups`. No stage has
     /// asked for that, so thresholds ignore its connection, and its messages count as excused.
     var isRecalled = false
+    /// See `LoadWorker+PerMessage`. `hasPublished` concerns the present connection.
+    var connectsPerMessage = false
+    var hasPublished = false
     /// The number of outstanding SUBACKs.
     var awaited: Int32 = 0
     /// The index of the client's first publisher, or -1.

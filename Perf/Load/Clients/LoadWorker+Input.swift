@@ -231,6 +231,7 @@ extension LoadWorker {
             }
             if !isPlain { tallyResponse(to: publisher, isRefused: isRefused, due: intended, now) }
             activate(Int32(publisher - publishers))
+            if client.pointee.connectsPerMessage { disconnectIfDone(client) }
         }
     }
 }

@@ -96,7 +96,11 @@ extension LoadWorker {
         client.pointee.phase = .idle
         client.pointee.connection = .none
         guard wasWanted else {
-            if client.pointee.isWanted { retry(position) }
+            if client.pointee.connectsPerMessage, !client.pointee.isPending {
+                forEachPublisher(of: client) { activate($0) }
+            } else if client.pointee.isWanted {
+                retry(position)
+            }
             return
         }
         if let reason { note(reason, client) }
@@ -270,6 +274,7 @@ extension LoadWorker {
     private func becomeReady(_ client: UnsafeMutablePointer<LoadClient>) {
         client.pointee.phase = .ready
         client.pointee.attempts = 0
+        client.pointee.hasPublished = false
         client.pointee.openings &+= 1
         state.pointee.openingCount -= 1
         state.pointee.counters.ready += 1

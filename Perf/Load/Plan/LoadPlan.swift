@@ -164,8 +164,10 @@ package struct ClientGroup: Sendable {
     package var birth: StatusMessage?
     /// The bytes and messages that each client reads in a second; 0 for no limit.
     package var reading = (bytes: 0.0, messages: 0.0)
-    /// Groups exchange messages only if this is equal.
-    package var tenant = ""
+    /// Clients exchange messages only if this gives them the same text. It is fixed.
+    package var tenant = TextPattern("")
+    /// In a scenario: whether a client opens a connection for each message, and then closes it.
+    package var connectsPerMessage = false
     /// The share of the clients that are connected together. The others only leave their sessions.
     var connectedPercent = 100.0
 
@@ -173,6 +175,13 @@ package struct ClientGroup: Sendable {
         self.name = name
         self.count = count
         self.clientID = clientID
+    }
+
+    /// The tenants of the clients of a group that has its own target.
+    package var tenants: Set<[UInt8]> {
+        var random = SeededRandom(seed: 1)
+        let target = target ?? TargetOptions(addresses: [])
+        return Set((0..<count).map { tenant.text(values($0, target, &random), &random) })
     }
 }
 

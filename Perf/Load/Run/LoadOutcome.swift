@@ -93,10 +93,12 @@ package struct LoadOutcome: Sendable {
             }
         }
         for members in shared.values { count(members, senders[members[0].stream], plan) }
-        var sharedCounts: [Int: [CountedStreams]] = [:]
+        var sharedCounts: [[Int]: [CountedStreams]] = [:]
         for counted in results.lazy.flatMap(\.counted) {
-            if counted.streams[0].isShared {
-                sharedCounts[counted.streams[0].group, default: []].append(counted)
+            // The first stream tells the tenants of a shared group apart.
+            let first = counted.streams[0]
+            if first.isShared {
+                sharedCounts[[first.group, first.stream], default: []].append(counted)
             } else {
                 compareCounts([counted], senders)
             }

@@ -97,6 +97,7 @@ struct WorkerLayout {
                 let index = plan.share(of: number).lowerBound + loop + position * plan.loops
                 var client = LoadClient(index: Int32(index), group: Int16(number))
                 client.usesFrames = plan.target(of: number).webSocketPath != nil
+                client.connectsPerMessage = plan.groups[number].connectsPerMessage
                 if let first { client.publisher = states[first].publisherBase + Int32(position) }
                 client.tracker = Int32(tracker)
                 tracker += state.checks.trackerCount(index: index)

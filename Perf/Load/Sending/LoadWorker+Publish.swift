@@ -207,11 +207,14 @@ extension LoadWorker {
         publisher.pointee.isActive = false
         let client = clients + Int(publisher.pointee.client)
         let group = groups + Int(publisher.pointee.group)
+        let isPerMessage = client.pointee.connectsPerMessage
+        if isPerMessage, group.pointee.isPublishing { connectForMessage(client) }
         guard client.pointee.phase == .ready, group.pointee.isPublishing,
             // If the output is full, `outputDrained` reactivates the publisher.
             loop.outputCount(client.pointee.connection) <= plan.outputMax
         else { return }
         var count = Int(publisher.pointee.due)
+        if isPerMessage { count = min(count, client.pointee.hasPublished ? 0 : 1) }
         if group.pointee.qos != .atMostOnce {
             count = min(count, Int(publisher.pointee.window.freeCount))
         } else if group.pointee.lag > 0 {
@@ -239,6 +242,9 @@ extension LoadWorker {
             state.pointee.counters.unacknowledged += UInt64(sent)
         }
         if count > batch { activate(index) }
+        guard isPerMessage else { return }
+        client.pointee.hasPublished = true
+        disconnectIfDone(client)
     }
 
     private func sendTemplates(

@@ -23,6 +23,12 @@ extension LoadWorker {
                 if client.pointee.phase != .ready { client.pointee.isVisiting = action != .connect }
                 setWanted(client, true)
             case .disconnect, .drop, .reconnect:
+                // A client between its messages has no connection to drop.
+                if action == .reconnect, client.pointee.connectsPerMessage,
+                    client.pointee.phase == .idle
+                {
+                    continue
+                }
                 close(client, isAbrupt: action != .disconnect)
                 setWanted(client, action == .reconnect && client.pointee.isWanted)
             case .stall, .resume:
@@ -129,6 +135,7 @@ extension LoadWorker {
         setWanted(client, !client.pointee.isVisiting)
         if client.pointee.isVisiting { return close(client, isAbrupt: false) }
         applyStall(client)
+        if client.pointee.connectsPerMessage { disconnectIfDone(client) }
     }
 
     private func applyStall(_ client: UnsafeMutablePointer<LoadClient>) {

@@ -55,6 +55,7 @@ extension ClientGroup {
                 "\(NumberText.count(count)) client\(count == 1 ? "" : "s") with MQTT "
                     + "\(target.versionName) over \(target.transportName)")
             parts.append(cleanStart ? "clean session" : "persistent session")
+            if connectsPerMessage { parts.append("a connection for each message") }
         }
         parts += subscriptions.map { "subscribes to \($0.filter) at QoS \($0.qos.rawValue)" }
         if let publishing {

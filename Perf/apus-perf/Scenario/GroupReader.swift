@@ -9,7 +9,7 @@ struct GroupReader {
         "count", "first", "clientID", "host", "port", "transport", "path", "version", "keepAlive",
         "user", "password",
         "credentials", "tls", "tenant", "session", "sessionExpiry", "will", "birth", "subscribe",
-        "publish", "read", "ordered", "roundTrip", "work",
+        "publish", "read", "ordered", "roundTrip", "work", "connection",
     ]
 
     let fields: ScenarioFields
@@ -80,7 +80,10 @@ struct GroupReader {
         }
         group.firstNumber = try fields.whole("first", 0...1_000_000_000) ?? 1
         group.target = try target(connection, count: group.count)
-        group.tenant = try fields.text("tenant") ?? ""
+        group.tenant = TextPattern(try fields.text("tenant") ?? "")
+        guard group.tenant.isFixed else {
+            throw fields.error("tenant", "must not vary; use %i or %mod_N")
+        }
         group.cleanStart = try fields.choice("session", ["clean", "persistent"]) != "persistent"
         let expiry = try fields.duration("sessionExpiry") ?? .seconds(group.cleanStart ? 0 : 86_400)
         group.sessionExpiry = UInt32(expiry.components.seconds)
@@ -88,6 +91,11 @@ struct GroupReader {
         group.subscriptions = try fields.list("subscribe").map(subscription)
         guard Set(group.subscriptions.map(\.isShared)).count < 2 else {
             throw fields.error("subscribe", "mixes shared and other filters; use two groups")
+        }
+        group.connectsPerMessage =
+            try fields.choice("connection", ["kept", "perMessage"]) == "perMessage"
+        if group.connectsPerMessage, fields["publish"] == nil || !group.subscriptions.isEmpty {
+            throw fields.error("connection", "perMessage needs publish, and excludes subscribe")
         }
         group.isOrdered = try fields.flag("ordered") ?? false
         group.responseTime.roundTrip =

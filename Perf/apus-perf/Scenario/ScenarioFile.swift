@@ -43,7 +43,7 @@ struct ScenarioFile {
         }
         scenario.stages = stages
         scenario.thresholds = try root.list("thresholds").map {
-            let hasProcess = common.pid ?? scenario.pidFile != nil
+            let hasProcess = !common.pid.isEmpty || scenario.pidFile != nil
             return try ThresholdReader(scenario: scenario, hasProcess: hasProcess, value: $0)
                 .threshold()
         }
@@ -58,10 +58,11 @@ struct ScenarioFile {
         let groups = try GroupReader(fields: ScenarioFields(entry.value, GroupReader.names))
             .groups(entry.name, after: scenario.groups, prefix: prefix, connection)
         let group = groups[0]
-        let taken = scenario.groups.filter { $0.tenant == group.tenant }.flatMap(\.subscriptions)
-            .map(\.filter)
-        guard !group.subscriptions.contains(where: { $0.isShared && taken.contains($0.filter) })
-        else {
+        let shared = group.subscriptions.filter(\.isShared).map(\.filter)
+        let rivals = scenario.groups.filter {
+            $0.subscriptions.contains { shared.contains($0.filter) }
+        }
+        guard rivals.allSatisfy({ $0.tenants.isDisjoint(with: group.tenants) }) else {
             throw OptionError(
                 entry.mark, "another group has the same shared filter; use one group, and percent")
         }

@@ -33,6 +33,17 @@ stages:
   - connect: devices
   - {name: steady, rate: {devices: 20}, duration: LENGTH}
 """
+PLATFORM = """drain: 2s
+groups:
+  sensors:
+    {count: 6, user: NAME%mod_3/s, tenant: t%mod_3, connection: perMessage, publish: {topic: data/%i, qos: QOS}}
+  dashboards: {count: 3, user: NAME%mod_3/d, tenant: t%mod_3, subscribe: "data/#"}
+  backends: {count: 6, user: NAME%mod_3/b, tenant: t%mod_3, subscribe: "$share/team/data/#"}
+stages:
+  - connect: [dashboards, backends, sensors]
+  - {name: steady, rate: {sensors: 30}, duration: 1s}
+  - {reconnect: sensors, rate: {sensors: 0}}
+"""
 
 
 def echo(length: str = "1s", version: str = "3.1.1", drain: str = "60s") -> str:
@@ -60,6 +71,25 @@ class StageTests(harness.ClusterTest):
         """The JSON lines and the report."""
         lines = (self.cluster.directory / f"{name}.yaml.jsonl").read_text().splitlines()
         return [json.loads(line) for line in lines], (self.cluster.directory / f"{name}.yaml.html").read_text()
+
+    def test_sensors_connect_for_each_message_and_each_tenant_is_judged_by_itself(self) -> None:
+        runs = {f"qos{qos}x": self.launch(f"qos{qos}x", PLATFORM.replace("QOS", str(qos)), "--loops", str(1 + qos % 2))
+                for qos in range(3)}
+        # These members all log in to one tenant, so the other tenants' groups have no member.
+        mixed = self.launch("mixed", PLATFORM.replace("QOS", "1").replace("NAME%mod_3/b", "NAME0/b"))
+        for name, run in runs.items():
+            self.expect(run, 0, "The scenario passed")
+            counts = {group["name"]: group["counts"] for group in self.results(name)[0][-1]["groups"]}
+            sent = counts["sensors"]["sent"]
+            self.assertGreater(sent, 6)
+            self.assertGreaterEqual(counts["sensors"]["connects"], sent)
+            self.assertEqual([counts[group]["received"] for group in ("dashboards", "backends")], [sent, sent])
+        self.expect(mixed, 1, "backends")
+        self.assertGreater(self.results("mixed")[0][-1]["lost"], 0)
+
+    def test_each_pid_option_adds_a_process(self) -> None:
+        unused = "4194305"
+        self.expect(self.launch("pids", echo(), "--pid", unused, "--pid", str(os.getpid())), 64, "process not found")
 
     def test_kinds_of_message_share_a_connection_and_have_results_by_stage(self) -> None:
         thresholds = ["devices.connects == 5 during storm", "devices.connack.max < 1h during storm",
