@@ -452,6 +452,8 @@ class FailingClusterConsoleTests(ConsoleTest):
         self.nodes[2].kill()
         browser.expect("1 of 3 nodes cannot be reached. One more failure can make data unavailable.")
         browser.expect("2 of 3 up")
+        self.open("Overview").expect("is unreachable", ".notice")
+        self.assertEqual(browser.count(".notice:not(.banner *)"), 1)
         self.open("Nodes").expect("down", ".badge")
         self.assertRegex(browser.text(".nodes"), r"Clients\s+–")
         self.screenshots("nodes-degraded")

@@ -26,16 +26,25 @@ export function overviewPage({ signal }) {
       guide.show(isEmpty);
       charts.element.hidden = isEmpty;
       if (!isEmpty) charts.draw();
-      return [
-        clusterHealth(nodes),
-        alertSummary(alerts.items),
-        gapNotice({ ...alerts, unreachableNodes: metrics.silent }),
-        !isEmpty && tiles(metrics.total, newest),
-      ];
+      const gaps = gapNotice({ ...alerts, unreachableNodes: metrics.silent });
+      return [banners(nodes, alertSummary(alerts.items), gaps),
+        !isEmpty && tiles(metrics.total, newest)];
     }),
     guide.element,
     charts.element,
   ];
+}
+
+/**
+ * A missing node also causes alerts and gaps, so these then join the banner of the health.
+ * @param {NodeList} list
+ * @param {...(HTMLElement | false)} others
+ */
+function banners(list, ...others) {
+  const health = clusterHealth(list);
+  if (list.nodes.every((node) => node.isReachable || node.isJoining)) return [health, others];
+  for (const other of others) if (other) health.append(el("div", {}, [...other.childNodes]));
+  return health;
 }
 
 /**
