@@ -217,12 +217,7 @@ enum TenantEndpoint {
         if let running: Versioned<StoredPurge> = stored.record(purge.key) {
             return await request.complete(purge, revision: running.revision)
         }
-        if let left = stored.definitions.first(where: { $0.record.tenant == name })?.record {
-            throw Problem(
-                .conflict, "tenantNotEmpty",
-                "tenant '\(name)' has the \(left.subject); "
-                    + (left.isDeleted ? "retry when its deletion is done" : "delete that first"))
-        }
+        try requireNoDefinitions(of: name, in: stored)
         let view = TenantBody(name, stored)
         let isRemembered = try await request.client.activeVersion().remembersDeletedTenants
         let warnings = isRemembered || name == .standard ? [] : [unfinalizedWarning(name)]
@@ -254,6 +249,22 @@ enum TenantEndpoint {
         let batch: [StoredChange] = [.delete(.tenant(name), if: condition), try .checkedPut(purge)]
         guard let applied = try await request.change(batch) else { throw .conditionFailed(subject) }
         return await request.complete(purge, revision: applied.revision, warnings: warnings)
+    }
+
+    /// Names everything that a purge does not delete, so that one refusal is enough.
+    private static func requireNoDefinitions(
+        of name: TenantName, in stored: StoredConfiguration
+    ) throws(Problem) {
+        let left = stored.definitions.map(\.record).filter { $0.tenant == name }
+        guard !left.isEmpty else { return }
+        let steps = [(false, "first delete"), (true, "wait for the deletion of")].compactMap {
+            isDeleted, step -> String? in
+            let subjects = left.filter { $0.isDeleted == isDeleted }.map { "the \($0.subject)" }
+            return subjects.isEmpty ? nil : "\(step) \(subjects.joined(separator: ", "))"
+        }
+        throw Problem(
+            .conflict, "tenantNotEmpty",
+            "tenant '\(name)' is not empty; \(steps.joined(separator: "; "))")
     }
 
     private static func unfinalizedWarning(_ name: TenantName) -> String {

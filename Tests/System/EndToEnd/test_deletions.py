@@ -130,6 +130,16 @@ class TenantDeletionTests(DeletionTest):
                 self.ctl("tenants", "delete", tenant, "--purge")
                 self.call(404, "DELETE", f"/tenants/{tenant}")
 
+    def test_one_refusal_names_every_definition_in_the_way(self):
+        self.call(201, "PUT", "/tenants/defined", {})
+        definitions = {"sinks/copy": {"topics": ["in"], "republish": {"topic": "out"}}, "groups/team": {"filter": "in"},
+                       "streams/log": {"topics": ["in"], "keep": {"bytes": "1MiB"}}}
+        for path, body in definitions.items():
+            self.call(201, "PUT", f"/{path}?tenant=defined", body)
+        detail = self.call(409, "DELETE", "/tenants/defined?purge=true")["detail"]
+        for subject in "sink 'copy'", "group 'team'", "stream 'log'":
+            self.assertIn(subject, detail)
+
     def test_the_data_of_a_tenant_without_a_record_can_be_purged(self):
         self.publish("implicit", "door/code", retain=True)
         self.call(412, "DELETE", "/tenants/implicit?purge=true", headers={"If-Match": '"1"'})
