@@ -1207,6 +1207,15 @@ extension TransferRequestBody: NamedMembers {
     ] }
 }
 
+extension UsageRowBody: NamedMembers {
+    static var memberNames: Names { [
+        \.tenant: "tenant", \.origin: "origin", \.origin.fields.node: "node",
+        \.origin.fields.nodeName: "nodeName", \.since: "since", \.traffic: "traffic",
+        \.traffic.fields.messagesIn: "messagesIn", \.traffic.fields.messagesOut: "messagesOut",
+        \.traffic.fields.bytesIn: "bytesIn", \.traffic.fields.bytesOut: "bytesOut",
+    ] }
+}
+
 extension UserBody: NamedMembers {
     static var memberNames: Names { [
         \.name: "name", \.tenant: "tenant", \.algorithm: "algorithm", \.revision: "revision",

@@ -39,6 +39,32 @@ extension TenantsCommand {
         }
     }
 
+    /// `apus ctl tenants totals`.
+    struct Totals: CtlSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the messages and bytes that each node has counted for each tenant.",
+            discussion: "A restart of the node or a purge of the tenant resets a row and its SINCE."
+        )
+
+        @OptionGroup var page: PageOptions
+
+        func perform(_ client: APIClient) throws(CtlError) -> CtlReport {
+            var report = try page.fetch(client, APIPath("usage"))
+            let rows = try report.json.items(of: UsageRowBody.self).map { row in
+                row.setting(\.since, to: row[\.since]?.integer.map { .text($0.timeText) })
+            }
+            report.text = CtlReport.table(
+                rows,
+                [
+                    "TENANT": \.tenant, "NODE": \.origin.fields.nodeName, "SINCE": \.since,
+                    "MESSAGES-IN": \.traffic.fields.messagesIn,
+                    "MESSAGES-OUT": \.traffic.fields.messagesOut,
+                    "BYTES-IN": \.traffic.fields.bytesIn, "BYTES-OUT": \.traffic.fields.bytesOut,
+                ])
+            return report
+        }
+    }
+
     /// `apus ctl tenants usage`.
     struct Usage: CtlSubcommand {
         static let configuration = CommandConfiguration(

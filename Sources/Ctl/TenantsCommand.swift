@@ -9,7 +9,8 @@ struct TenantsCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "tenants", abstract: "Manage tenants with their settings and quotas.",
         subcommands: [
-            List.self, Show.self, Top.self, Usage.self, Change.self, Delete.self, Import.self,
+            List.self, Show.self, Top.self, Usage.self, Totals.self, Change.self, Delete.self,
+            Import.self,
         ])
 
     /// Nil for a tenant without a record, such as one from a configuration file.

@@ -22,5 +22,6 @@ extension Exchange {
         Exchange("listConsumers", 400, query: "?kind=group&stream=s"),
         Exchange("listConsumers", 400, query: "?allTenants=true&name=kept"),
         Exchange("tenantUsage", 200, ["default"]), Exchange("tenantHistory", 200, ["default"]),
+        Exchange("listUsage", 200), Exchange("listUsage", 400, query: "?limit=0"),
     ]
 }

@@ -1,6 +1,7 @@
 import APIModel
 import Base
 import NodeAPI
+import Policy
 
 /// Serves this node's metrics in the Prometheus text format, and the cluster's as JSON.
 package enum MetricsEndpoint {
@@ -28,9 +29,21 @@ package enum MetricsEndpoint {
         page.addServices(request.client.adminGateway.serviceMetrics)
         page.addListeners(node)
         page.addRanges(node)
-        page.addTenants(request.admin.tenantLabels.limit(node.tenants))
+        let tenants = request.admin.tenantLabels.limit(node.tenants)
+        page.addTenants(tenants, unused: unusedTenants(besides: tenants, request))
         page.addTopics(node.topics)
         return .bytes(Array(page.text.utf8), contentType: contentType)
+    }
+
+    /// The configured tenants that no loop has served, as far as labels are left.
+    private static func unusedTenants(
+        besides listed: [MetricsSnapshot.Tenant], _ request: AdminRequest
+    ) -> [String] {
+        let names = Set(listed.map(\.name))
+        guard !names.contains("") else { return [] }
+        let table = request.configurationStore.tenants.snapshot
+        let unused = table.names.filter { !names.contains($0.text) && !table.isDeleted($0) }
+        return unused.prefix(max(NodeRequestLimits.tenantsInMetrics - names.count, 0)).map(\.text)
     }
 
     static func cluster(_ request: AdminRequest) async throws(Problem) -> Output<ClusterMetricsBody>

@@ -79,8 +79,16 @@ struct MetricsPage {
         add(.rangeLag, samples { $0.lag })
     }
 
-    mutating func addTenants(_ tenants: [MetricsSnapshot.Tenant]) {
+    /// The `unused` tenants have no traffic yet. Their counters of messages are listed with 0,
+    /// because Prometheus does not count the value with which a series first appears.
+    mutating func addTenants(_ tenants: [MetricsSnapshot.Tenant], unused: [String]) {
         add(.tenantConnections, tenants.map { ([$0.name], $0.connections) })
+        let traffic = tenants.map { ($0.name, $0.traffic) } + unused.map { ($0, Traffic()) }
+        add(
+            .tenantMessages,
+            traffic.flatMap { name, traffic -> [Sample] in
+                [([name, "in"], traffic.messagesIn), ([name, "out"], traffic.messagesOut)]
+            })
         add(.tenantBytesIn, tenants.map { ([$0.name], $0.bytesIn) })
         add(.tenantBytesOut, tenants.map { ([$0.name], $0.bytesOut) })
         var events: [Sample] = []

@@ -14,10 +14,58 @@ enum UsageEndpoint {
         .totalConnections, .totalSessionMemoryBytes, .totalTransientSubscriptions,
     ]
 
+    /// How often a list asks the workers, if a purge begins or ends between their responses.
+    private static let listAttemptsMax = 3
+
     static let routes = [
+        Route("GET /api/v1/usage?limit&cursor", .viewer, .cluster, list),
         Route("GET /api/v1/tenants/{name}/usage", .viewer, .tenant, usage),
         Route("GET /api/v1/tenants/{name}/history?since", .viewer, .tenant, history),
     ]
+
+    /// A page has the rows of all nodes for at most `limit` tenants.
+    static func list(_ request: AdminRequest) async throws(Problem) -> Output<
+        ClusterPage<UsageRowBody>
+    > {
+        let (limit, cursor) = (try request.limit(), try PageCursor(request.query("cursor")))
+        let start = Array(cursor.inner.prefix(TenantName.maximumByteCount)).text
+        let (pages, responses) = try await pages(from: start, limit: limit + 1, request.client)
+        let names = Set(pages.values.flatMap(\.rows).map(\.tenant)).sorted()
+        let next = names.dropFirst(limit).first
+        let rows = pages.flatMap { node, page in
+            page.rows.filter { row in next.map { row.tenant < $0 } ?? true }.map {
+                UsageRowBody($0, since: page.since($0), origin: responses.origin(node))
+            }
+        }
+        let sorted = rows.sorted {
+            ($0.tenant, $0.origin.fields.node) < ($1.tenant, $1.origin.fields.node)
+        }
+        let nextCursor = next.map { PageCursor(inner: $0.bytes).text }
+        return .json(ClusterPage(sorted, cursor: nextCursor, gaps: responses.gaps))
+    }
+
+    /// Leaves a node out unless all its workers have responded, because a partial sum would fall.
+    private static func pages(
+        from start: String, limit: Int, _ client: AdminClient
+    ) async throws(Problem) -> ([NodeID: UsagePage], ClusterResponses) {
+        var responses = ClusterResponses()
+        var pages: [NodeID: UsagePage] = [:]
+        var mixed: Set<UInt64> = []
+        for _ in 0..<listAttemptsMax {
+            responses = try await client.askEveryWorker(
+                .usagePage(from: start, limit: limit), skipping: responses.unreachable)
+            var parts: [NodeID: [UsagePage]] = [:]
+            for case (let node, .usagePage(let page)) in responses.outcomes
+            where !responses.unreachable.contains(node.rawValue) {
+                parts[node, default: []].append(page)
+            }
+            pages.merge(parts.compactMapValues(UsagePage.init(merging:))) { $1 }
+            mixed = Set(parts.keys.filter { pages[$0] == nil }.map(\.rawValue))
+            if mixed.isEmpty { break }
+        }
+        responses.unreachable.formUnion(mixed)
+        return (pages, responses)
+    }
 
     static func usage(_ request: AdminRequest) async throws(Problem) -> Output<TenantUsageBody> {
         let name = try request.tenant(named: request.parameters[0])

@@ -84,6 +84,7 @@ CALLS = {
     "stopTrace": Call("viewer", "tenant", 404),
     "listTenants": Call("viewer", "cluster", 200),
     "showTenant": Call("viewer", "tenant", 200),
+    "listUsage": Call("viewer", "cluster", 200),
     "tenantUsage": Call("viewer", "tenant", 200),
     "tenantHistory": Call("viewer", "tenant", 200),
     "rankClients": Call("viewer", "tenant", 200),

@@ -112,6 +112,16 @@ operations:
       200: The result.
     errors: [504]
 
+  GET /api/v1/usage:
+    operationId: listUsage
+    tags: [tenants]
+    summary: List the messages and bytes that each node has counted for each tenant.
+    description: The limit counts tenants, and a tenant has a row for each node that has served it. Deleted tenants
+      are not listed.
+    responses:
+      200: One page of results.
+    errors: [504]
+
   GET /api/v1/tenants/{name}/usage:
     operationId: tenantUsage
     tags: [tenants]
@@ -222,12 +232,20 @@ schemas:
         description: All values, or the words that a number can also be.
       applies:
         description: When a change takes effect.
+  UsageRow:
+    description: Messages are those from clients and the API, and those to clients. Events and the messages of sinks
+      and sources do not count. Bytes are those of all MQTT packets.
+    properties:
+      since:
+        minimum: 0
+        description: When the counters were 0, in milliseconds since 1970. A restart of the node or a purge of the
+          tenant renews it. The counters of one node, tenant and since never fall.
   TenantUsage:
     properties:
       connections:
         minimum: 0
       totals:
-        description: Since each node started.
+        description: Since each node started, or the tenant was purged.
         properties:
           dropped:
             minimum: 0

@@ -63,10 +63,12 @@ extension Deliverer {
         services.metrics[.publishBytesOut] &+= UInt64(copiedBytes)
         services.metrics.latency.recordDeliveries(
             copied, publishedAt: message.publishedAt, now: services.messageTime)
-        services.events.count(.qos0Pushed, message.tenant, by: copied)
-        if services.tenants.topics.isActive, copied > 0 {
-            services.countTopic(
-                message.topicName, bytes: message.payload.count, message.tenant, sent: copied)
+        if services.tenants.topics.inspectsSent {
+            services.countPushes(
+                copied, .atMostOnce, message.topicName, bytes: message.payload.count, message.tenant
+            )
+        } else {
+            services.events.count(.qos0Pushed, message.tenant, by: copied)
         }
     }
 

@@ -79,7 +79,7 @@ final class WorkerServices {
             wakeUps: options.wakeUps)
         output = OutputWriter(port)
         tenants = TenantRegistry(options, ledger: parts.usage, hash: hash)
-        events = EventReporter(wanted: options.wantedEvents)
+        events = EventReporter(wanted: options.wantedEvents, startedAt: parts.wallTime)
         sendBuffer = parts.sendBuffer
         client = parts.client
         host = parts.host

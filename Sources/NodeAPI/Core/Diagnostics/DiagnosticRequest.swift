@@ -44,12 +44,14 @@ package enum DiagnosticRequest: Equatable, Sendable, WireMessage {
     case finishTopics(TopicQuery)
     /// See `RecentClient`. Nil stands for all tenants.
     case recentClients(TenantName?)
+    /// The worker's counters of the first `limit` tenants, from a name on.
+    case usagePage(from: String, limit: Int)
 
     private enum Kind: UInt8, WireValue {
         case check = 1, drops, tenants, startTrace, readTrace, stopTrace
         case recentDrops, refusals, usage, will, startWatch, journal, lastSeen
         case traffic, ranking, tenantMetrics, tenantHistory, baseline, rates, backlogs
-        case startTopics, finishTopics, recentClients
+        case startTopics, finishTopics, recentClients, usagePage
     }
 
     /// The version that a node must work with to be sent the request; nil if any node may be.
@@ -60,6 +62,7 @@ package enum DiagnosticRequest: Equatable, Sendable, WireMessage {
             .usage, .will, .startWatch, .journal, .lastSeen, .startTopics, .finishTopics,
             .recentClients:
             nil
+        case .usagePage: .confinement
         }
     }
 
@@ -89,6 +92,7 @@ package enum DiagnosticRequest: Equatable, Sendable, WireMessage {
         case .startTopics(let query): wire.put(Kind.startTopics, query)
         case .finishTopics(let query): wire.put(Kind.finishTopics, query)
         case .recentClients(let tenant): wire.put(Kind.recentClients, tenant)
+        case .usagePage(let start, let limit): wire.put(Kind.usagePage, start, limit)
         }
     }
 
@@ -120,6 +124,7 @@ package enum DiagnosticRequest: Equatable, Sendable, WireMessage {
         case .startTopics: .startTopics(wire.read())
         case .finishTopics: .finishTopics(wire.read())
         case .recentClients: .recentClients(wire.read())
+        case .usagePage: .usagePage(from: wire.read(), limit: wire.read())
         }
     }
 }

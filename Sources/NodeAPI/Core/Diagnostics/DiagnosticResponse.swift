@@ -35,12 +35,13 @@ package struct DiagnosticResponse: Equatable, Sendable, WireMessage {
         case backlogs(ConnectionBacklogs)
         case topics(TopicPage)
         case recentClients([RecentClient])
+        case usagePage(UsagePage)
     }
 
     private enum Kind: UInt8, WireValue {
         case findings = 1, drops, tenants, records, done, noTrace, tooManyTraces, payloadsForbidden
         case recentDrops, refusals, usage, will, entries, time, traffic, ranking, tenantMetrics
-        case baseline, rates, backlogs, topics, recentClients
+        case baseline, rates, backlogs, topics, recentClients, usagePage
     }
 
     /// The number of workers of the node, so that the caller can ask the others.
@@ -79,6 +80,7 @@ package struct DiagnosticResponse: Equatable, Sendable, WireMessage {
         case .backlogs(let page): wire.put(Kind.backlogs, page)
         case .topics(let page): wire.put(Kind.topics, page)
         case .recentClients(let clients): wire.put(Kind.recentClients, clients)
+        case .usagePage(let page): wire.put(Kind.usagePage, page)
         }
     }
 
@@ -108,6 +110,7 @@ package struct DiagnosticResponse: Equatable, Sendable, WireMessage {
             case .backlogs: .backlogs(wire.read())
             case .topics: .topics(wire.read())
             case .recentClients: .recentClients(wire.read())
+            case .usagePage: .usagePage(wire.read())
             }
         return Self(workers: workers, outcome)
     }

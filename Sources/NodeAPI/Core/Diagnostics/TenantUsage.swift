@@ -12,11 +12,8 @@ package struct TenantUsage: Equatable, Sendable, WireRecord {
     package static func list(_ accounts: TenantAccountTable, from start: String, limit: Int)
         -> [Self]
     {
-        var found: [Self] = []
-        var end: TenantName?
-        func trim() { found = Array(found.sorted { $0.tenant < $1.tenant }.prefix(limit)) }
-        for (tenant, account) in accounts.all where tenant.text >= start && tenant <= end ?? tenant
-        {
+        var first = FirstTenants<Self>(from: start, limit: limit)
+        for (tenant, account) in accounts.all where first.mayInclude(tenant) {
             let usage = Self(
                 tenant: tenant, connections: account.used(.totalConnections),
                 hasPersistentSessions: account.used(.totalPersistentSessions) > 0)
@@ -24,13 +21,9 @@ package struct TenantUsage: Equatable, Sendable, WireRecord {
                 usage.connections > 0 || usage.hasPersistentSessions
                     || account.used(.totalRetainTopics) > 0
             else { continue }
-            found.append(usage)
-            guard found.count / 2 > limit else { continue }
-            trim()
-            end = found.last?.tenant
+            first.add(tenant, usage)
         }
-        trim()
-        return found
+        return first.sorted.map(\.value)
     }
 
     package static var blank: Self {

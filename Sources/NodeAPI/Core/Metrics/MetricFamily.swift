@@ -64,8 +64,8 @@ package struct MetricFamily: Sendable {
             (
                 "By tenant",
                 [
-                    tenantConnections, tenantBytesIn, tenantBytesOut, events, drops, quotaUsed,
-                    quotaLimit, tenantBuffered, tenantMemory, tenantDisk, tenantDelayed,
+                    tenantConnections, tenantMessages, tenantBytesIn, tenantBytesOut, events, drops,
+                    quotaUsed, quotaLimit, tenantBuffered, tenantMemory, tenantDisk, tenantDelayed,
                     tenantExpiringCertificates,
                 ]
             ),
@@ -108,6 +108,9 @@ package struct MetricFamily: Sendable {
     package static let topicBytes = Self(
         "topic_bytes_total", .counter, ["tenant", "name", "direction"],
         "The payload bytes of those messages.")
+    package static let tenantMessages = Self(
+        "tenant_messages_total", .counter, ["tenant", "direction"],
+        "Messages from clients and the API (in), and to clients (out), without events and sinks.")
     package static let tenantBytesIn = Self(
         "tenant_received_bytes_total", .counter, ["tenant"], "Bytes of MQTT packets received.")
     package static let tenantBytesOut = Self(

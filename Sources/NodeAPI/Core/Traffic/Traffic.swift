@@ -59,7 +59,7 @@ package struct Traffic: Equatable, Sendable, BitwiseCopyable, WireRecord {
 }
 
 extension MetricsSnapshot.Tenant {
-    /// Its messages in are those that were routed, whatever their origin.
+    /// Its messages in are the routed publishes of clients and the API.
     package var traffic: Traffic {
         let pushes: [EventKind] = [.qos0Pushed, .qos1Pushed, .qos2Pushed]
         var traffic = Traffic()

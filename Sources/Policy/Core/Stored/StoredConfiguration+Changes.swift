@@ -57,6 +57,7 @@ extension StoredConfiguration {
         if key == Self.revisionsKey {
             revisions = StoredRevisions(bytes: value)
             restrictions.add(revisions.restriction, for: nil)
+            purgeSteps.add(revisions[.purge], for: nil)
         } else if let kind = key.first.flatMap(StoredKind.init) {
             set(key, of: kind, to: value)
         }
@@ -74,6 +75,9 @@ extension StoredConfiguration {
                 restrictions.add(
                     revision, for: change.key.tenant,
                     named: subject(of: change).map { [$0] })
+            }
+            if change.key.kind == .purge, change.key.name.isEmpty {
+                purgeSteps.add(revision, for: change.key.tenant)
             }
             revisions[change.key.kind] = revision
             var written = revision

@@ -24,6 +24,8 @@ package struct StoredConfiguration: Sendable {
     package var revisions = StoredRevisions()
     /// The tenants of the last changes of `revisions.restriction`, by revision.
     var restrictions = RestrictionLog()
+    /// The tenants whose purge has begun or ended most recently, by revision.
+    var purgeSteps = RestrictionLog()
     /// Indexes without values: `until u64 | key` of each ban, and `digest | key` of each API key.
     var banExpiries = SortedPairs()
     var keyDigests = SortedPairs()

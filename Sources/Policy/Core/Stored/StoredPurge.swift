@@ -45,4 +45,12 @@ extension StoredConfiguration {
         self[.purge].count > 0
             && self[.purge][StoredPurge(tenant: tenant, user: user).key.bytes] != nil
     }
+
+    /// The tenants whose purge has begun or ended after a revision; nil if that is not known.
+    package func tenantsPurged(after revision: UInt64) -> [TenantName]? {
+        purgeSteps.tenants(after: revision)
+    }
+
+    /// Whether a tenant is being purged, or was deleted and not created again.
+    package func isGone(_ tenant: TenantName) -> Bool { isPurging(tenant) || isDeleted(tenant) }
 }

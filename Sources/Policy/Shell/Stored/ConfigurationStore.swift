@@ -80,7 +80,8 @@ package final class ConfigurationStore: Sendable {
 
     package var ruleTables: StoredRuleTables { state.withLock { $0.view.rules } }
 
-    /// Increases after each change that may take access away from a connected client.
+    /// Increases after each change that may take access away from a connected client, and at the
+    /// end of a purge.
     package var restrictionCount: UInt64 { restrictions.acquire(0) }
 
     /// The tenants that the changes since `restrictionCount` was `count` concern, or nil for all.
@@ -215,6 +216,9 @@ package final class ConfigurationStore: Sendable {
             recordRestriction(
                 of: log?.tenants(after: before.restriction),
                 named: log?.names(after: before.restriction))
+        } else if before[.purge] != after[.purge] {
+            // No client loses access, but the loops must notice the end of a purge.
+            recordRestriction(of: [], named: [])
         }
         if isRestricted || before[.tenant] != after[.tenant] || view.isCurrent && !old.isCurrent {
             wakeLoops()

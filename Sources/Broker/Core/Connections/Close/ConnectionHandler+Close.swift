@@ -83,6 +83,8 @@ extension ConnectionHandler {
             }
         }
         services.output.settle(session)
+        // Only now do the counters include the read in which the connection ended.
+        if session.pointee.connectedAtSeconds != 0 { services.recordClosedConnection(session) }
         services.output.tracer?.forget(session)
         services.metrics[.connectionsClosed] &+= 1
         services.sessions.remove(index)
@@ -145,8 +147,6 @@ extension ConnectionHandler {
     private func leave(_ session: SessionHandle, isForced: Bool, isReset: Bool = false) {
         if session.pointee.phase == .live {
             services.metrics[.sessionsLive] &-= 1
-            services.events.recentClients.recordClose(
-                of: session, at: services.now, services.wallTime)
             if session.pointee.windows.isStored { services.metrics[.storedSessionsAttached] &-= 1 }
             // A queued message can go back to its group only while the session is a member.
             groupHandler.recordSessionEnd(session)

@@ -18,7 +18,7 @@ extension PublishRouter {
     private func finishUnmatched(
         _ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin
     ) {
-        services.recordDisted(&message, plan)
+        services.recordDisted(&message, plan, origin)
         // The broker publishes its statistics whether or not anybody subscribes.
         if !ReservedTopics.isBrokerStatistic(message.topicName) {
             services.metrics[.unmatched] &+= 1
@@ -40,7 +40,7 @@ extension PublishRouter {
             case .wait: return waitInLine(&message, plan, origin)
             }
         }
-        services.recordDisted(&message, plan)
+        services.recordDisted(&message, plan, origin)
         var progress = FanOutProgress(origin: origin, waits: message.qos != .atMostOnce)
         // An outbox keeps its message until the fan-out is done, also a will with QoS 0.
         if case .outbox = origin { progress.waits = true }

@@ -11,8 +11,7 @@ package struct EventReporter: ~Copyable {
     var platform = PlatformEventQueue()
     var history = DropHistory()
     var refusals = RefusalHistory()
-    /// The tenants whose entries are being removed from these two. Bounded by the stored purges.
-    var purgedTenants: Set<TenantName> = []
+    var usage: UsagePeriods
     var lastSeen = LastSeenTable()
     var recentClients = RecentClients()
     /// Nil unless a trace is running.
@@ -20,7 +19,10 @@ package struct EventReporter: ~Copyable {
     /// Sessions whose queues have dropped messages in this turn. Each is listed once.
     private var overflowing: [SessionRef] = []
 
-    init(wanted: EventMask) { queue = EventQueue(wanted: wanted) }
+    init(wanted: EventMask, startedAt: WallTime) {
+        queue = EventQueue(wanted: wanted)
+        usage = UsagePeriods(workerStart: startedAt)
+    }
 
     // MARK: Reporting
 

@@ -2,6 +2,7 @@ import Base
 import Dist
 import Inbox
 import MQTT
+import NodeAPI
 import Policy
 
 /// Per-message events and session life cycle events. Per-message events are always counted, but
@@ -12,12 +13,27 @@ extension WorkerServices {
     /// Records that a message was written to its receiver.
     @inline(__always)
     func recordPushed(_ message: borrowing Message, _ options: Delivery, _ session: SessionHandle) {
-        events.count(options.qos.pushed, session.pointee.tenant)
-        if tenants.topics.isActive {
-            countTopic(
-                message.topicName, bytes: message.payload.count, session.pointee.tenant, sent: 1)
+        if tenants.topics.inspectsSent {
+            countPushes(
+                1, options.qos, message.topicName, bytes: message.payload.count,
+                session.pointee.tenant)
+        } else {
+            events.count(options.qos.pushed, session.pointee.tenant)
         }
         if tenants.isAnyDebugged { describePush(message, options, session) }
+    }
+
+    /// Counts the copies of a message for its topic, and for its tenant unless it is an event.
+    @inline(never)
+    func countPushes(
+        _ count: Int, _ qos: QoS, _ topic: UnsafeRawBufferPointer, bytes: Int, _ tenant: TenantSlot
+    ) {
+        if topic.first != UInt8(ascii: "$") || !topic.starts(with: EventTopic.prefix.utf8) {
+            events.count(qos.pushed, tenant, by: count)
+        }
+        if tenants.topics.isActive, count > 0 {
+            countTopic(topic, bytes: bytes, tenant, sent: count)
+        }
     }
 
     private func describePush(
@@ -84,11 +100,22 @@ extension WorkerServices {
 
     /// Records that a message's receivers have been determined.
     @inline(__always)
-    func recordDisted(_ message: inout Message, _ plan: RoutePlan) {
+    func recordDisted(_ message: inout Message, _ plan: RoutePlan, _ origin: PublishOrigin) {
         if tenants.isAnyObserved { describeDist(&message, plan) }
-        if message.retain, ReservedTopics.isBrokerStatistic(message.topicName) { return }
+        if case .admin(let ticket) = origin { return countAdminDisted(&message, ticket) }
         events.count(.disted, message.tenant)
         if tenants.topics.isActive {
+            countTopic(message.topicName, bytes: message.payload.count, message.tenant, received: 1)
+        }
+    }
+
+    /// What Apus publishes by itself is no usage of the tenant: events, statistics, and the messages
+    /// of sinks and sources.
+    @inline(never)
+    private func countAdminDisted(_ message: inout Message, _ ticket: UInt64) {
+        let isOwnTopic = ReservedTopics.isBrokerStatistic(message.topicName)
+        if !isOwnTopic, !ConnectorTicket.matches(ticket) { events.count(.disted, message.tenant) }
+        if tenants.topics.isActive, !(isOwnTopic && message.retain) {
             countTopic(message.topicName, bytes: message.payload.count, message.tenant, received: 1)
         }
     }

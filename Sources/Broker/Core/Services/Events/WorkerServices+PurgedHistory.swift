@@ -1,27 +1,29 @@
 import Base
 import Policy
 
-/// Removes the drops and refusals of a purged tenant, which its successor must not see.
+/// Removes the drops, refusals and traffic of a purged tenant, which its successor must not see.
 extension WorkerServices {
-    /// Called when access has been restricted for `changed`, or with nil for any tenant.
-    func watchPurges(of changed: [TenantName]?) {
-        guard let stored = options.configurationStore?.snapshot, stored.count(of: .purge) > 0
-        else { return }
-        let names =
-            changed ?? (0..<Int32(tenants.count)).map { tenants[TenantSlot($0)].pointee.name }
-        for tenant in names where stored.isPurging(tenant) {
-            if events.purgedTenants.insert(tenant).inserted { forgetHistory(of: tenant) }
+    /// Acts when a purge has begun, and again when it has ended, because the purge causes drops and
+    /// refusals too. Returns the configuration with which the worker is now up to date.
+    func forgetPurgedTenants() -> StoredConfiguration {
+        let stored = options.configurationStore?.snapshot ?? StoredConfiguration()
+        guard let seen = events.usage.advance(toPurgeRevision: stored.revision(of: .purge)) else {
+            return stored
         }
+        let names =
+            stored.tenantsPurged(after: seen)
+            ?? tenants.slots.map { tenants[$0].pointee.name }.filter(stored.isGone)
+        for tenant in names { forgetHistory(of: tenant) }
+        return stored
     }
 
-    /// Repeats itself until the purge has ended, because the purge causes drops and refusals too.
     private func forgetHistory(of tenant: TenantName) {
         events.history.forget(tenant)
         events.refusals.forget(tenant)
-        if options.configurationStore?.snapshot.isPurging(tenant) == true {
-            retryLater { [unowned self] in forgetHistory(of: tenant) }
-        } else {
-            events.purgedTenants.remove(tenant)
-        }
+        guard let slot = tenants.slot(of: tenant) else { return }
+        events.recentClients.forget(slot)
+        tenants.topics.resetCounters(of: slot)
+        let (counts, now) = (lifetimeCounts(of: slot), wallTime)
+        events.usage.renew(slot, at: now, from: counts)
     }
 }

@@ -53,6 +53,8 @@ struct RecentClients {
         }
     }
 
+    mutating func forget(_ tenant: TenantSlot) { table.removeAll { $0.tenant == tenant } }
+
     private static func seconds(from start: Instant, to end: Instant) -> Double {
         Double(end.nanoseconds(since: start)) / 1e9
     }

@@ -36,6 +36,8 @@ final class TopicCounters {
 
     var readings: [(name: String, traffic: Traffic)] { zip(metrics, counts).map { ($0.name, $1) } }
 
+    func reset() { counts = counts.map { _ in Traffic() } }
+
     private func add(_ filter: [UInt8], as number: Int) {
         var node = 0
         for level in TopicCoverage.levels(of: filter) {

@@ -17,22 +17,29 @@ struct TopicLoad {
     private var surveys: [TopicSurvey] = []
     /// Whether anything is counted. The message path checks only this flag.
     private(set) var isActive = false
+    /// The tenants that have `EventTopicsEnabled`.
+    private var withEvents: Set<TenantSlot> = []
+    /// Whether the topic of a message to a client matters: for these counters, or because the
+    /// message may be an event, which is no usage.
+    private(set) var inspectsSent = false
 
     init(hash: TableHash) { self.hash = hash }
 
     // MARK: Metrics
 
-    /// `text` is the tenant's `TopicMetrics`.
-    mutating func configure(_ slot: TenantSlot, _ text: String) {
-        let (index, earlier) = (Int(slot.index), counters(of: slot))
+    mutating func configure(_ slot: TenantSlot, _ settings: TenantSettings) {
+        if settings.eventTopicsEnabled { withEvents.insert(slot) } else { withEvents.remove(slot) }
+        defer { updateActivity() }
+        let (index, earlier, text) = (Int(slot.index), counters(of: slot), settings.topicMetrics)
         guard earlier != nil || !text.isEmpty else { return }
         while counters.count <= index { counters.append(nil) }
         counters[index] = TopicMetric.list(text).flatMap {
             $0.isEmpty ? nil : TopicCounters($0, hash: hash, after: earlier)
         }
         meteredCount += (counters[index] == nil ? 0 : 1) - (earlier == nil ? 0 : 1)
-        updateActivity()
     }
+
+    func resetCounters(of slot: TenantSlot) { counters(of: slot)?.reset() }
 
     func counters(of slot: TenantSlot) -> TopicCounters? {
         Int(slot.index) < counters.count ? counters[Int(slot.index)] : nil
@@ -59,7 +66,10 @@ struct TopicLoad {
         return page
     }
 
-    private mutating func updateActivity() { isActive = meteredCount > 0 || !surveys.isEmpty }
+    private mutating func updateActivity() {
+        isActive = meteredCount > 0 || !surveys.isEmpty
+        inspectsSent = isActive || !withEvents.isEmpty
+    }
 
     // MARK: Counting
 

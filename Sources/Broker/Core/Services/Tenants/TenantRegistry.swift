@@ -49,6 +49,8 @@ struct TenantRegistry: ~Copyable {
 
     var count: Int { cache.count }
 
+    var slots: [TenantSlot] { (0..<Int32(count)).map { TenantSlot($0) } }
+
     @inline(__always)
     subscript(_ slot: TenantSlot) -> UnsafeMutablePointer<TenantRecord> { cache[slot] }
 
@@ -71,7 +73,7 @@ struct TenantRegistry: ~Copyable {
         guard let slot = found else { return nil }
         if Int(slot.index) == names.count {
             names.append(Array(name.text.utf8))
-            topics.configure(slot, cache[slot].pointee.settings.topicMetrics)
+            topics.configure(slot, cache[slot].pointee.settings)
             if isDebugged(slot) { debugged.insert(slot) }
             isAnyDebugged = !debugged.isEmpty
         }
@@ -101,14 +103,14 @@ struct TenantRegistry: ~Copyable {
     }
 
     /// All slots. If not all can have a label, connected tenants come first, and then the newest.
-    var slotsForMetrics: [Int32] {
-        guard count > NodeRequestLimits.tenantsInMetrics else { return Array(0..<Int32(count)) }
-        var present: [Int32] = []
-        var departed: [Int32] = []
-        for index in 0..<Int32(count) {
+    var slotsForMetrics: [TenantSlot] {
+        guard count > NodeRequestLimits.tenantsInMetrics else { return slots }
+        var present: [TenantSlot] = []
+        var departed: [TenantSlot] = []
+        for slot in slots {
             let isPresent =
-                index == 0 || cache[TenantSlot(index)].pointee.account.used(.totalConnections) > 0
-            if isPresent { present.append(index) } else { departed.append(index) }
+                slot.index == 0 || cache[slot].pointee.account.used(.totalConnections) > 0
+            if isPresent { present.append(slot) } else { departed.append(slot) }
         }
         return present + departed.reversed()
     }
@@ -148,7 +150,7 @@ struct TenantRegistry: ~Copyable {
         let changed = cache.refresh(epoch: epoch, tenants: store.changed(since: cache.epoch)) {
             store.settings(for: $0)
         }
-        for slot in changed { topics.configure(slot, cache[slot].pointee.settings.topicMetrics) }
+        for slot in changed { topics.configure(slot, cache[slot].pointee.settings) }
         debugged = debugged.union(changed).filter { isDebugged($0) }
         isAnyDebugged = !debugged.isEmpty
         return changed

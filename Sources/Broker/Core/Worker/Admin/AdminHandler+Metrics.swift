@@ -109,13 +109,15 @@ extension AdminHandler {
 
     private func fillTenants(_ snapshot: inout MetricsSnapshot) {
         let expiring = services.sessions.countExpiringCertificates(at: services.wallTime)
-        for index in services.tenants.slotsForMetrics {
-            var tenant = metrics(of: TenantSlot(index))
-            tenant.expiringCertificates = expiring[TenantSlot(index)] ?? 0
+        let stored = services.forgetPurgedTenants()
+        for slot in services.tenants.slotsForMetrics
+        where !stored.isGone(services.tenants[slot].pointee.name) {
+            var tenant = services.metrics(of: slot)
+            tenant.expiringCertificates = expiring[slot] ?? 0
             tenant.quotas.removeAll { $0.limit == 0 }
             if snapshot.tenants.count < NodeRequestLimits.tenantsInMetrics {
                 snapshot.tenants.append(tenant)
-                snapshot.topics += topicMetrics(of: TenantSlot(index), named: tenant.name)
+                snapshot.topics += topicMetrics(of: slot, named: tenant.name)
             } else {
                 snapshot.hide(tenant)
             }
@@ -128,19 +130,9 @@ extension AdminHandler {
         return readings.map { .init(tenant: tenant, name: $0.name, traffic: $0.traffic) }
     }
 
-    private func metrics(of slot: TenantSlot) -> MetricsSnapshot.Tenant {
-        let record = services.tenants[slot]
-        var tenant = MetricsSnapshot.Tenant(
-            record.pointee.name, record.pointee.account, record.pointee.settings)
-        tenant.bytesIn = services.sessions.received.byTenant[Int(slot.index)]
-        tenant.bytesOut = services.output.sent.byTenant[Int(slot.index)]
-        (tenant.events, tenant.drops) = services.events.counts(of: slot)
-        return tenant
-    }
-
     /// A tenant may have stored data although this worker has never served it.
     func metrics(of name: TenantName) -> MetricsSnapshot.Tenant {
-        if let slot = services.tenants.slot(of: name) { return metrics(of: slot) }
+        if let slot = services.tenants.slot(of: name) { return services.metrics(of: slot) }
         let account = services.options.accounts.all[name] ?? TenantAccount()
         return MetricsSnapshot.Tenant(name, account, services.tenants.settings(for: name))
     }

@@ -63,6 +63,8 @@ extension AdminHandler {
             finish(page.map { .topics($0) } ?? .noTrace)
         case .recentClients(let tenant): finish(recentClients(of: tenant))
         case .tenantMetrics(let name): finish(.tenantMetrics(metrics(of: name)))
+        case .usagePage(let start, let limit):
+            finish(.usagePage(services.usagePage(from: start, limit: limit)))
         case .tenantHistory(let name, let time):
             let journal = services.port.journal(.tenantSamples)
             finish(.entries(TenantSample.history(of: name, from: time, in: journal)))
