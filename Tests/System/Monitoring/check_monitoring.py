@@ -16,7 +16,7 @@ import harness  # noqa: E402
 
 ALERTS = harness.ROOT / "Packaging/Monitoring/alerts.yaml"
 DASHBOARD = harness.ROOT / "Packaging/Monitoring/dashboard.json"
-VARIABLES = {"$job": "apus", "$instance": ".*", "$__rate_interval": "30s"}
+VARIABLES = {"$job": "apus", "$instance": ".*", "$tenant": ".*", "$__rate_interval": "30s"}
 
 
 def promtool(*arguments, stdin=""):
@@ -73,6 +73,10 @@ class PrometheusTests(harness.ClusterTest):
         address = self.start_prometheus()
         subscriber = self.connect(self.nodes[1], "subscriber", clean=False)
         subscriber.subscribe("a/#")
+        for path, body in [("/sinks/shown", {"topics": ["a/b"], "republish": {"topic": "c"}}),
+                           ("/groups/shown", {"filter": "a/b"})]:
+            self.node.api("PUT", path, body)
+            self.addCleanup(self.node.api, "DELETE", path + "?purge=true")
         panels = json.loads(DASHBOARD.read_text())["panels"]
         empty = [target["expr"] for panel in panels for target in panel.get("targets", [])]
         self.assertGreater(len(empty), 40)
