@@ -86,6 +86,7 @@ package struct SharedBlock: @unchecked Sendable, BitwiseCopyable {
 
     @usableFromInline @inline(never)
     func free() {
+        if isPooled { return freePooled() }
         meter?.subtract(Self.headerSize &+ count)
         base.deallocate()
     }

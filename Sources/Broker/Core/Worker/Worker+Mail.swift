@@ -43,6 +43,8 @@ extension Worker {
         case .proposalResponse, .queryResponse:
             client.receive(kind, body, from: sender, now: now, completions: completions)
             if client.rangeWithLostWrites != nil { restartAfterLostWrites() }
+        case .batchOffer, .largePart: host.receive(kind, body, from: sender, now: now)
+        case .largeWanted: client.receiveWanted(body, from: sender, sendBuffer, now: now)
         case .rangeMap: receiveRangeMap(body, from: sender)
         case .loadUpdate, .loadRelay: host.receiveLoad(kind, body, from: sender, now: now)
         case .balancerDecision: reportBalancerDecisions(body)
@@ -94,7 +96,7 @@ extension Worker {
         case .gathering: services.receiveGatheringNotice(body, from: sender)
         case .adminResponse: admin.receiveResponse(body)
         case .linked, .entryProposal, .markedProposal, .entriesCovered, .replicaOpened, .raft,
-            .nodeAlive, .nodeHealth, .routePatchApplied,
+            .nodeAlive, .nodeHealth, .routePatchApplied, .largeAppend,
             .readRequest, .snapshotPart, .snapshotStatus, .replicaQuery, .replicaGone,
             .reconfigureRequest, .snapshotUnused, .replicaStopped, .gossipAddress, .relayed:
             break

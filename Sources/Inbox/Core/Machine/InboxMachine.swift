@@ -293,7 +293,8 @@ package final class InboxMachine: RangeMachine {
                 .loadUpdate, .loadRelay, .balancerDecision, .verification,
                 .rangeReport, .remoteRanges, .inboxCommand, .memberRoom, .outboxOutcome,
                 .isolation, .rebalance, .flapping, .gathering, .largeProposal, .retainedOrder,
-                .willSearch, .direct, .directResponse, .invitation:
+                .willSearch, .direct, .directResponse, .invitation, .batchOffer, .largeAppend,
+                .largeWanted, .largePart:
                 break
             }
         }

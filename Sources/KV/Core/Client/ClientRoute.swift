@@ -45,6 +45,11 @@ final class ClientRoute {
     var mustProbe = false
     /// Set after a rejection. No new batch is numbered until one in flight has been applied.
     var isStopped = false
+    /// The number of the large batch that the leader has yet to fetch, or 0. Later batches wait.
+    var offeredNumber: UInt64 = 0
+    /// When the leader last showed that it is fetching a large batch, or waits for memory to do so.
+    /// No timeout of a command begins earlier.
+    var offerHeardAt = Instant.zero
     /// When the range last responded, or when the route last switched to another member.
     var heardAt = Instant.zero
     /// Whether the route is in the client's list of routes to flush.
@@ -63,17 +68,25 @@ final class ClientRoute {
     /// that may still be retried.
     var hasWindow: Bool {
         guard let oldest = inFlight.first else { return true }
-        return nextNumber - oldest.number < UInt64(RangeLimits.laneWindow)
+        return nextNumber - oldest.number < UInt64(RangeLimits.laneWindow) && offeredNumber == 0
+    }
+
+    func timeout(ofWaiting batch: CommandBatch) -> Instant {
+        max(batch.createdAt, offerHeardAt) + RangeLimits.unproposedTimeMax
+    }
+
+    func timeout(ofSent batch: CommandBatch) -> Instant {
+        max(batch.proposedAt, offerHeardAt) + RangeLimits.outcomeTimeMax
     }
 
     /// The time at which `RangeClient.tick` next has work for this route.
     var deadline: Instant {
         var earliest = retryAt
         if let first = waiting.first(where: { !$0.isOverdue }) {
-            earliest = min(earliest, first.createdAt + RangeLimits.unproposedTimeMax)
+            earliest = min(earliest, timeout(ofWaiting: first))
         }
         for batch in inFlight where !batch.isAbandoned {
-            earliest = min(earliest, batch.proposedAt + RangeLimits.outcomeTimeMax)
+            earliest = min(earliest, timeout(ofSent: batch))
         }
         return earliest
     }
@@ -186,7 +199,10 @@ final class ClientRoute {
                 route.waitingBytes += part.bytes.count - CommandEnvelope.headBytes
             }
         }
-        for route in routes { route.mustResend = !route.inFlight.isEmpty }
+        for route in routes {
+            route.mustResend = !route.inFlight.isEmpty
+            route.offerHeardAt = offerHeardAt
+        }
         return routes
     }
 

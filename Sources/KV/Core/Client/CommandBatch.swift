@@ -28,6 +28,13 @@ final class CommandBatch {
     private(set) var isOverdue = false
     /// The offset of the last command's length, or 0 if that command cannot be extended.
     var lastCommandAt = 0
+    /// A large part of the commands, which belongs at `recordOffset` of `bytes`. A waiting batch
+    /// that has one has only one command. Such a batch is not reused.
+    private(set) var record: LargeRecord?
+    private(set) var recordOffset = 0
+    private(set) var recordBytes = 0
+
+    var byteCount: Int { bytes.count + recordBytes }
 
     var isFull: Bool {
         tokens.count >= RangeLimits.batchCommandsMax || bytes.count >= RangeLimits.batchBytesMax
@@ -48,6 +55,33 @@ final class CommandBatch {
             lane: LaneID(node: NodeID(0), epoch: LivenessEpoch(0), worker: WorkerIndex(0)),
             number: 0, time: .zero, count: 0
         ).encode(into: &bytes)
+    }
+
+    /// Adds the record to a batch that then accepts no further command.
+    func attach(_ record: LargeRecord, at offset: Int) {
+        self.record = record
+        recordOffset = offset
+        recordBytes = record.count
+        openUntil = .zero
+    }
+
+    /// Turns all commands into the record.
+    func detachCommands() {
+        let head = Array(bytes.bytes.prefix(CommandEnvelope.headBytes))
+        let commands = UnsafeRawBufferPointer(rebasing: bytes.bytes[head.count...])
+        attach(LargeRecord(copying: commands), at: head.count)
+        bytes = ByteWriter(capacity: head.count)
+        bytes.append(head)
+    }
+
+    /// Copies the record into `bytes`.
+    func inlineRecord() {
+        guard let record = record.take() else { return }
+        let tail = Array(bytes.bytes[recordOffset...])
+        bytes.truncate(to: recordOffset)
+        record.withBytes { bytes.append($0) }
+        bytes.append(tail)
+        recordBytes = 0
     }
 
     /// Assigns the lane number, and with it the range and boundary version for which the batch is
@@ -84,6 +118,9 @@ final class CommandBatch {
     func expire(isOverdue: Bool, keeping isKept: (UInt64) -> Bool) -> [UInt64] {
         self.isOverdue = isOverdue
         lastCommandAt = 0
+        if record != nil {
+            return tokens.allSatisfy(isKept) ? [] : exchange(&tokens, with: [])
+        }
         let all = tokens
         let old = bytes.array
         tokens.removeAll(keepingCapacity: true)
@@ -115,6 +152,7 @@ final class CommandBatch {
         into parts: [(bounds: KeyBounds, batch: CommandBatch)], of store: StoreKind,
         by splitter: (any CommandSplitter)?
     ) {
+        inlineRecord()
         let bounds = parts.map(\.bounds)
         let span = RawSpan(_unsafeBytes: bytes.bytes)
         var reader = ByteReader(offset: CommandEnvelope.headBytes, end: span.byteCount)

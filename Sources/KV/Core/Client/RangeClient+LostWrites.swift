@@ -41,7 +41,7 @@ extension RangeClient {
         probe.seal(
             number: Self.probeBase + oldest.number, lane: lane, descriptor: route.descriptor,
             now: now)
-        send(probe, to: leader, sendBuffer)
+        send(probe, of: route, to: leader, sendBuffer)
     }
 
     /// Handles a response that belongs to no batch in flight, and so may answer a probe.

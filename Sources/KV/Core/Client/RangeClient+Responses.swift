@@ -83,6 +83,7 @@ extension RangeClient {
     }
 
     private func progressed(_ route: ClientRoute, _ index: Int, _ now: Instant) {
+        if route.offeredNumber != 0 { completeOffer(route.inFlight[index].number, of: route) }
         recycle(route.inFlight.remove(at: index))
         route.attempts = 0
         route.refusals = 0

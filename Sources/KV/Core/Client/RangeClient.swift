@@ -186,6 +186,11 @@ package final class RangeClient {
 
     func openBatch(of route: ClientRoute, now: Instant) -> CommandBatch {
         if let last = route.waiting.last, !last.isFull, now < last.openUntil { return last }
+        return addBatch(to: route, now: now)
+    }
+
+    @inline(__always)
+    func addBatch(to route: ClientRoute, now: Instant) -> CommandBatch {
         let batch = pool.popLast() ?? CommandBatch()
         batch.start(at: now)
         route.waiting.append(batch)
@@ -195,7 +200,8 @@ package final class RangeClient {
 
     func recycle(_ batch: CommandBatch) {
         // A batch that has grown large is not pooled, so that its memory is freed.
-        if pool.count < 64, batch.bytes.count <= RangeLimits.batchBytesMax { pool.append(batch) }
+        guard batch.bytes.count <= RangeLimits.batchBytesMax, batch.recordBytes == 0 else { return }
+        if pool.count < 64 { pool.append(batch) }
     }
 
     /// The destination of a message to the range that holds `key`, or nil if no leader is known.
@@ -274,7 +280,7 @@ package final class RangeClient {
         if route.mustResend {
             route.mustResend = false
             if route.mustProbe { sendProbe(of: route, to: leader, sendBuffer, now) }
-            for batch in route.inFlight { send(batch, to: leader, sendBuffer) }
+            resend(after: 0, of: route, to: leader, sendBuffer)
             if route.inFlight.isEmpty {
                 route.retryAt = .distantFuture
             } else {
@@ -293,7 +299,7 @@ package final class RangeClient {
             route.waitingCommands -= batch.tokens.count
             route.waitingBytes -= batch.bytes.count - CommandEnvelope.headBytes
             route.inFlight.append(batch)
-            send(batch, to: leader, sendBuffer, isFirst: true)
+            send(batch, of: route, to: leader, sendBuffer, isFirst: true)
             sealed += 1
         }
         route.waiting.removeFirst(sealed)
@@ -303,19 +309,36 @@ package final class RangeClient {
     /// Schedules a resend of the batches in flight in case no response arrives. The timeout grows
     /// with their size, because resending a large command would only delay it.
     func awaitResponse(of route: ClientRoute, attempts: Int, _ now: Instant) {
-        let byteCount = route.inFlight.reduce(0) { $0 + $1.bytes.count }
+        let byteCount = route.inFlight.reduce(0) { $0 + $1.byteCount }
         let travel = Duration.milliseconds(Int64(byteCount / RangeLimits.bytesPerMillisecond))
         retry(route, by: now + travel + backoff(attempts, refused: false))
     }
 
+    /// Sends the batches in flight that follow `number`, up to the next large one.
+    func resend(
+        after number: UInt64, of route: ClientRoute, to leader: WorkerAddress,
+        _ sendBuffer: SendBuffer
+    ) {
+        route.offeredNumber = 0
+        for batch in route.inFlight where batch.number > number && route.offeredNumber == 0 {
+            send(batch, of: route, to: leader, sendBuffer)
+        }
+    }
+
     func send(
-        _ batch: CommandBatch, to leader: WorkerAddress, _ sendBuffer: SendBuffer,
-        isFirst: Bool = false
+        _ batch: CommandBatch, of route: ClientRoute, to leader: WorkerAddress,
+        _ sendBuffer: SendBuffer, isFirst: Bool = false
     ) {
         batch.writeHead(lane: lane)
         batch.bytes.patch(
             bigEndian: sendBuffer.versions.active.rawValue,
             at: CommandEnvelope.proposerVersionOffset)
+        // Small commands alone fill less than twice the size at which a batch is full.
+        if batch.recordBytes > 0 || batch.bytes.count / 2 >= sendBuffer.largeBytesMin,
+            offer(batch, of: route, to: leader, sendBuffer)
+        {
+            return
+        }
         // A repeat is copied, because its predecessor may lie unclaimed in the exchange.
         if isFirst, leader.node == address.node,
             let ticket = sendBuffer.buffers?.deposit(batch: batch.bytes.bytes)
@@ -378,8 +401,8 @@ package final class RangeClient {
             markDirty(route)
         }
         expireWaiting(of: route, now, completions)
-        for batch in route.inFlight
-        where !batch.isAbandoned && batch.proposedAt + RangeLimits.outcomeTimeMax <= now {
+        for batch in route.inFlight where !batch.isAbandoned && route.timeout(ofSent: batch) <= now
+        {
             for token in batch.tokens { completions.append(token: token, .unknown) }
             batch.isAbandoned = true
         }
@@ -390,7 +413,7 @@ package final class RangeClient {
     ) {
         var hasGap = false
         for batch in route.waiting where !batch.isOverdue {
-            let isDue = batch.createdAt + RangeLimits.unproposedTimeMax <= now
+            let isDue = route.timeout(ofWaiting: batch) <= now
             guard isDue || hasGap else { break }
             let byteCount = batch.bytes.count
             let expired = batch.expire(isOverdue: isDue) { token in
@@ -404,7 +427,8 @@ package final class RangeClient {
             }
             for token in expired { completions.append(token: token, .unavailable) }
             route.waitingCommands -= expired.count
-            route.waitingBytes -= byteCount - batch.bytes.count
+            let kept = batch.tokens.isEmpty ? CommandEnvelope.headBytes : batch.bytes.count
+            route.waitingBytes -= byteCount - kept
             if batch.tokens.isEmpty { recycle(batch) }
         }
         route.waiting.removeAll { $0.tokens.isEmpty }

@@ -105,8 +105,8 @@ package final class MemoryEngine: Engine {
         batch.forEach(
             put: { key, value, isNew in put(key, value, isNew: isNew) },
             delete: { key in delete(key) },
-            insert: { key, head, tail in
-                put(key, head, isNew: true)
+            join: { key, head, tail, isNew in
+                put(key, head, isNew: isNew)
                 extendValue(of: key.borrowedBytes, by: tail)
             })
     }

@@ -42,7 +42,7 @@ extension RangeHost {
         output.writes.forEach(
             put: { key, _, _ in replica.balance.meter.visit(key) },
             delete: { replica.balance.meter.visit($0) },
-            insert: { key, _, _ in replica.balance.meter.visit(key) })
+            join: { key, _, _, _ in replica.balance.meter.visit(key) })
         for _ in output.writes.count..<operations { replica.balance.meter.visit(RawSpan()) }
     }
 

@@ -13,6 +13,8 @@ extension RangeLimits {
     /// The largest single command: the largest MQTT packet (256 MiB) plus room for the key and
     /// fields.
     package static let commandBytesMax = (256 << 20) + (1 << 20)
+    /// The largest record that a `LargeIntake` accepts: such a command with its batch and entry.
+    package static let largeBytesMax = commandBytesMax + (1 << 20)
     /// A batch accepts no further command beyond this size. A larger command is sent alone.
     package static let batchBytesMax = 256 << 10
     /// Commands in one batch.

@@ -9,4 +9,6 @@ package struct MachineRead {
     /// Set by `MachineOutput.readDeleted`. The host fills it with the values that were in memory
     /// before the writes. The store still has the others.
     package var deletedValues: [[UInt8]?]?
+    /// Set by `MachineOutput.readRecord`: the bytes to charge before the value is read.
+    package var recordBytes = 0
 }

@@ -72,6 +72,9 @@ package protocol RangeMachine: AnyObject {
     /// Delivers the values requested with `output.read`. A value is nil if its key is absent.
     func completeRead(_ token: UInt64, values: [[UInt8]?], output: MachineOutput)
 
+    /// Delivers the value requested with `output.readRecord`, or nil if its key is absent.
+    func completeRecordRead(_ token: UInt64, record: LargeRecord?, output: MachineOutput)
+
     /// The replica became leader at `position`, or lost leadership if `position` is nil. A new
     /// leader starts with empty volatile state.
     func leadershipChanged(_ position: ApplyPosition?, output: MachineOutput)
@@ -175,6 +178,8 @@ extension RangeMachine {
     package var nextKeyToLoad: [UInt8] { [] }
 
     package func rangeChanged(_ descriptor: RangeDescriptor) {}
+    /// Does nothing by default, for machines that store no messages.
+    package func completeRecordRead(_ token: UInt64, record: LargeRecord?, output: MachineOutput) {}
     package func membersChanged(_ nodes: [NodeID]) {}
     package func notifyLoops(_ output: MachineOutput) {}
     package func hasFenced(_ node: NodeID, _ epoch: LivenessEpoch) -> Bool { false }
@@ -321,6 +326,10 @@ package final class MachineOutput {
     /// it.
     package var awaitsFence = false
 
+    /// The log entry that is being applied, if it is large. A part of it that a client can stall
+    /// must be moved to the pool `deliveries`.
+    package var entry: LargeRecord? { writes.entry }
+
     package init(sendBuffer: SendBuffer) { self.sendBuffer = sendBuffer }
 
     /// Responds to a query. `write` appends the body.
@@ -340,6 +349,12 @@ package final class MachineOutput {
     /// Requests stored values. They arrive in `completeRead` with the same token.
     package func read(_ token: UInt64, keys: [[UInt8]], bytesMax: Int = .max) {
         reads.append(MachineRead(token: token, keys: keys, bytesMax: bytesMax))
+    }
+
+    /// Requests a large value of at most `size` bytes. It is read once the pool `deliveries` has
+    /// room, and arrives in `completeRecordRead` with the same token.
+    package func readRecord(_ token: UInt64, key: [UInt8], size: Int) {
+        reads.append(MachineRead(token: token, keys: [key], bytesMax: .max, recordBytes: size))
     }
 
     /// Requests values that this call deletes. Any of them may arrive as nil, if a checkpoint has

@@ -4,7 +4,7 @@ import Base
 ///
 /// Layout of an operation: kind u8 (1 put, 2 delete, 3 insert), key length u32, key, and for a put
 /// or an insert value length u32, value. Kind 4 is an insert whose value continues with the next of
-/// `tails`.
+/// `tails`, and kind 5 is such a put.
 @usableFromInline
 package struct WriteBatch: ~Copyable {
     @usableFromInline package internal(set) var bytes = ByteWriter(capacity: 256)
@@ -12,10 +12,12 @@ package struct WriteBatch: ~Copyable {
     @usableFromInline package internal(set) var count = 0
     /// Bytes that stay valid until the batch is emptied, so that it can refer to them.
     @usableFromInline package var lasting = UnsafeRawBufferPointer(start: nil, count: 0)
+    /// The large entry that is being applied. An engine may keep tails that lie within it.
+    package var entry: LargeRecord?
     @usableFromInline var tails: [UnsafeRawBufferPointer] = []
 
     /// A shorter tail is cheaper to copy.
-    private static var tailBytesMin: Int { 2 << 10 }
+    package var tailBytesMin = 2 << 10
 
     package init() {}
 
@@ -30,8 +32,20 @@ package struct WriteBatch: ~Copyable {
 
     /// Inserts a pair whose value is `head` followed by `tail`.
     package mutating func insert(key: RawSpan, head: RawSpan, tail: UnsafeRawBufferPointer) {
-        if tail.count >= Self.tailBytesMin, refer(to: tail, key: key, head: head) { return }
-        bytes.append(3)
+        add(isNew: true, key: key, head: head, tail: tail)
+    }
+
+    /// Puts a pair whose value is `head` followed by `tail`.
+    package mutating func put(key: RawSpan, head: RawSpan, tail: UnsafeRawBufferPointer) {
+        add(isNew: false, key: key, head: head, tail: tail)
+    }
+
+    @inline(__always)
+    private mutating func add(
+        isNew: Bool, key: RawSpan, head: RawSpan, tail: UnsafeRawBufferPointer
+    ) {
+        if tail.count >= tailBytesMin, refer(to: tail, key, head, isNew: isNew) { return }
+        bytes.append(isNew ? 3 : 1)
         bytes.append(lengthPrefixed32: key)
         bytes.append(bigEndian: UInt32(head.byteCount + tail.count))
         bytes.append(head)
@@ -40,13 +54,13 @@ package struct WriteBatch: ~Copyable {
     }
 
     @inline(never)
-    private mutating func refer(to tail: UnsafeRawBufferPointer, key: RawSpan, head: RawSpan)
-        -> Bool
-    {
+    private mutating func refer(
+        to tail: UnsafeRawBufferPointer, _ key: RawSpan, _ head: RawSpan, isNew: Bool
+    ) -> Bool {
         guard let start = tail.baseAddress, let base = lasting.baseAddress, start >= base,
             start + tail.count <= base + lasting.count
         else { return false }
-        bytes.append(4)
+        bytes.append(isNew ? 4 : 5)
         bytes.append(lengthPrefixed32: key)
         bytes.append(lengthPrefixed32: head)
         tails.append(tail)
@@ -88,17 +102,18 @@ package struct WriteBatch: ~Copyable {
         put: (_ key: RawSpan, _ value: RawSpan, _ isNew: Bool) -> Void,
         delete: (_ key: RawSpan) -> Void
     ) {
-        forEach(put: put, delete: delete) { key, head, tail in
-            (head.array + tail).withRawSpan { put(key, $0, true) }
+        forEach(put: put, delete: delete) { key, head, tail, isNew in
+            (head.array + tail).withRawSpan { put(key, $0, isNew) }
         }
     }
 
-    /// The same, but a value that is not in one piece goes to `insert`.
+    /// The same, but a value that is not in one piece goes to `join`.
     @inlinable @inline(__always)
     package func forEach(
         put: (_ key: RawSpan, _ value: RawSpan, _ isNew: Bool) -> Void,
         delete: (_ key: RawSpan) -> Void,
-        insert: (_ key: RawSpan, _ head: RawSpan, _ tail: UnsafeRawBufferPointer) -> Void
+        join: (_ key: RawSpan, _ head: RawSpan, _ tail: UnsafeRawBufferPointer, _ isNew: Bool) ->
+            Void
     ) {
         var tailCount = 0
         let span = RawSpan(_unsafeBytes: bytes.bytes)
@@ -112,11 +127,13 @@ package struct WriteBatch: ~Copyable {
                     continue
                 }
                 let value = try reader.takeLengthPrefixed32(span)
-                guard kind == 4 else {
+                guard kind >= 4 else {
                     put(span.extracting(key.range), span.extracting(value.range), kind == 3)
                     continue
                 }
-                insert(span.extracting(key.range), span.extracting(value.range), tails[tailCount])
+                join(
+                    span.extracting(key.range), span.extracting(value.range), tails[tailCount],
+                    kind == 4)
                 tailCount += 1
             }
         } catch {

@@ -11,6 +11,13 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     case proposal = 1
     /// The same within a node, for a large batch: its ticket u32 in the `BufferExchange`.
     case largeProposal = 151
+    /// The same for a batch with a `LargeRecord`: see `RangeHost+LargeBatches`.
+    case batchOffer = 152
+    /// Cluster loop to cluster loop: a Raft append with the stub of a `LargeEntry`.
+    case largeAppend = 153
+    /// Between the loop that has offered a large record and its receiver: see `LargeIntake`.
+    case largeWanted = 154
+    case largePart = 155
     /// Range host to worker: the results of a batch, or the reason it was rejected.
     case proposalResponse = 2
     /// Worker to a replica: a read-only query.
@@ -286,6 +293,12 @@ package final class SendBuffer {
     package var versions = VersionState()
     /// Shared by the loops of a node. If it is nil, all entries are copied into the mail.
     package var buffers: BufferExchange?
+    /// Shared by the loops of a node. If it is nil, large records are treated like small ones.
+    package var large: LargeMemory? {
+        didSet { largeBytesMin = large?.bytesMin ?? .max }
+    }
+    /// `LargeMemory.bytesMin`, which the path of small messages reads without reference counting.
+    package private(set) var largeBytesMin = Int.max
 
     package init() {}
 
