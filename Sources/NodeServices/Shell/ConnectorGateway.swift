@@ -18,6 +18,7 @@ package final class ConnectorGateway: Sendable {
         var lastChannel: UInt32
         /// What the readers on this node have last reported, by queue ID.
         var reports: [[UInt8]: [UInt8]] = [:]
+        var onMissingReport: @Sendable ([UInt8]) -> Void = { _ in }
         var drainDeadline: Instant?
         var wakeForDrain: @Sendable () -> Void = {}
     }
@@ -73,7 +74,16 @@ package final class ConnectorGateway: Sendable {
         table.withLock { $0.reports[queue] = report }
     }
 
-    package func report(of queue: [UInt8]) -> [UInt8] { table.withLock { $0.reports[queue] ?? [] } }
+    package func report(of queue: [UInt8]) -> [UInt8] {
+        let (report, onMissing) = table.withLock { ($0.reports[queue], $0.onMissingReport) }
+        if report == nil { onMissing(queue) }
+        return report ?? []
+    }
+
+    /// `observe` gets, on a loop's thread, the ID of each queue that is asked for in vain.
+    package func onMissingReport(_ observe: @escaping @Sendable ([UInt8]) -> Void) {
+        table.withLock { $0.onMissingReport = observe }
+    }
 
     // MARK: Shutdown
 

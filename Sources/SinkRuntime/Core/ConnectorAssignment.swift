@@ -31,4 +31,13 @@ struct ConnectorAssignment: Sendable {
         (record, revision) = (stored.record, stored.revision)
         (self.definition, pairedSinks) = (definition, paired)
     }
+
+    /// Whether all its work begins with a message that its queue pushes; see `Quietness`.
+    var mayBeQuiet: Bool {
+        guard let sink = definition.sink, sink.source == nil, !definition.isMQTT else {
+            return false
+        }
+        return record.tenant != nil && record.forwardsMessages && record.handover == nil
+            && !record.awaitsRetained
+    }
 }

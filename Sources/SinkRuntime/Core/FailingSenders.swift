@@ -10,10 +10,10 @@ import Sinks
 /// Owned by a `RefusalRun`, with at most `countMax` senders and `probesMax` witnesses.
 struct FailingSenders {
     private struct Sender {
-        let publisher: [UInt8]
+        let publisher: TenantScoped
         /// Set if the publisher had only one message waiting on this topic. Some devices take a new
         /// client ID for each message, so only the topic identifies them.
-        let topic: [UInt8]?
+        let topic: TenantScoped?
         let failedAt: Instant
         /// Whether none of its messages has been accepted since.
         var isFailing = true
@@ -23,7 +23,7 @@ struct FailingSenders {
         var hadWitnesses = false
 
         func hasSent(_ message: SinkMessage) -> Bool {
-            message.clientID == publisher || message.topic == topic
+            message.scopedPublisher == publisher || message.scopedTopic == topic
         }
     }
 
@@ -37,7 +37,7 @@ struct FailingSenders {
     /// The latest failure is last.
     private var senders: [Sender] = []
     /// Since the oldest suspect began to fail. Both sets have the same size.
-    private var witnesses = (publishers: Set<[UInt8]>(), topics: Set<[UInt8]>())
+    private var witnesses = (publishers: Set<TenantScoped>(), topics: Set<TenantScoped>())
 
     var isEmpty: Bool { senders.isEmpty }
     /// Those that could belong to a partial outage.
@@ -58,10 +58,10 @@ struct FailingSenders {
         if suspectCount == 0 { witnesses = ([], []) }
         let message = waiting[offset]
         let isRegular = (offset + 1..<waiting.count).contains {
-            waiting[$0].clientID == message.clientID && waiting[$0].topic == message.topic
+            waiting[$0].scopedPublisher == message.scopedPublisher && waiting[$0].scopedTopic == message.scopedTopic
         }
         let sender = Sender(
-            publisher: message.clientID, topic: isRegular ? nil : message.topic, failedAt: now,
+            publisher: message.scopedPublisher, topic: isRegular ? nil : message.scopedTopic, failedAt: now,
             isAtFault: isAtFault(for: message),
             hadWitnesses: senders.contains { $0.hadWitnesses && $0.hasSent(message) })
         senders = senders.filter { !$0.hasSent(message) }.suffix(Self.countMax - 1)
@@ -73,10 +73,10 @@ struct FailingSenders {
             senders[index].isFailing = false
         }
         guard witnesses.publishers.count < PublisherProbes.probesMax, suspectCount > 0,
-            !witnesses.topics.contains(message.topic),
-            witnesses.publishers.insert(message.clientID).inserted
+            !witnesses.topics.contains(message.scopedTopic),
+            witnesses.publishers.insert(message.scopedPublisher).inserted
         else { return }
-        witnesses.topics.insert(message.topic)
+        witnesses.topics.insert(message.scopedTopic)
     }
 
     mutating func blameAll() {

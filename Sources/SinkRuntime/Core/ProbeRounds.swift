@@ -112,8 +112,8 @@ struct ProbeRounds {
     }
 
     private func maySend(_ offset: Int, of waiting: WaitingMessages) -> Bool {
-        let topic = waiting[offset].topic
-        return mayOvertake || !(0..<offset).contains { waiting[$0].topic == topic }
+        let topic = waiting[offset].scopedTopic
+        return mayOvertake || !(0..<offset).contains { waiting[$0].scopedTopic == topic }
     }
 
     private mutating func beginRound(_ waiting: WaitingMessages, held: Int) {

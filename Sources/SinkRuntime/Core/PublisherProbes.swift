@@ -28,8 +28,8 @@ struct PublisherProbes {
     /// The failing publishers that an earlier round has found to be bad devices.
     var knownFailures = 0
     /// Those that need no further probe, and those of the messages that were passed.
-    private var publishers: Set<[UInt8]> = []
-    private var topics: Set<[UInt8]> = []
+    private var publishers: Set<TenantScoped> = []
+    private var topics: Set<TenantScoped> = []
     private var isPausing = false
     /// Set while the destination is down or has asked for the pause.
     private(set) var mustPause = false
@@ -84,7 +84,7 @@ struct PublisherProbes {
     private mutating func advance(in waiting: WaitingMessages) -> Int? {
         guard probes < Self.probesMax else { return nil }
         for offset in waiting.count(before: cursor)..<waiting.count {
-            let (topic, publisher) = (waiting[offset].topic, waiting[offset].clientID)
+            let (topic, publisher) = (waiting[offset].scopedTopic, waiting[offset].scopedPublisher)
             cursor = waiting.sequence(at: offset)
             if cursor != lastProbe, !publishers.contains(publisher), !topics.contains(topic) {
                 lastProbe = cursor
@@ -104,7 +104,7 @@ struct PublisherProbes {
     }
 
     mutating func recordAcceptance(of probe: SinkMessage, sequence: UInt64) {
-        publishers.insert(probe.clientID)
+        publishers.insert(probe.scopedPublisher)
         accepted = sequence
         acceptances += 1
     }

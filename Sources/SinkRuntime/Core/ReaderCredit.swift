@@ -40,6 +40,12 @@ package struct ReaderCredit {
     private var mustRestart = true
     /// Doubles with each restart that brings nothing, because a restart abandons a slow read.
     private var patience = SinkLimits.silenceTime
+    /// Whether the last check has found the queue of a quiet sink empty.
+    private var isResting = false
+    /// See `Quietness`. Its end makes a check due.
+    package var isQuiet = false {
+        didSet { if !isQuiet, exchange(&isResting, with: false) { checkAt = .zero } }
+    }
     /// When to call `check`.
     package private(set) var checkAt = Instant.zero
     /// Whether entries wait that the leader does not push, whatever the credit, because they are
@@ -63,7 +69,8 @@ package struct ReaderCredit {
         _ block: [UInt8], now: Instant, _ body: (SinkMessage?, QueueReceipt) -> Void
     ) {
         patience = SinkLimits.silenceTime
-        checkAt = now + patience
+        isResting = false
+        postponeCheck(now: now)
         let bytes = block.span.bytes
         var reader = ByteReader(bytes)
         while let sequence = try? reader.readUInt64(bytes),
@@ -97,7 +104,7 @@ package struct ReaderCredit {
                 || bytes - granted.bytes > window.bytes / 4
         else { return nil }
         granted = (max(messages, granted.messages), max(bytes, granted.bytes))
-        checkAt = now + patience
+        postponeCheck(now: now)
         return CreditMessage(
             session: session, ownerEpoch: epoch, cursor: cursor,
             restarts: exchange(&mustRestart, with: false), messagesTotal: UInt64(granted.messages),
@@ -107,7 +114,10 @@ package struct ReaderCredit {
     /// Handles the queue's progress, which was queried after all acknowledgements were committed.
     /// It is nil if the query has failed.
     package mutating func check(_ progress: QueueProgress?, now: Instant) {
-        checkAt = now + patience
+        isResting = isQuiet && progress?.oldestSequence == .max
+        // An empty queue does not show whether its leader has the credit.
+        if isResting { mustRestart = true }
+        postponeCheck(now: now)
         guard let progress else { return }
         let span = progress.newestSequence - min(progress.oldestSequence, progress.newestSequence)
         isHeldBackByOldest = span >= InboxLimits.packetIDWindow
@@ -117,6 +127,10 @@ package struct ReaderCredit {
         guard progress.newestSequence > cursor else { return }
         mustRestart = true
         patience = min(patience * 2, SinkLimits.unconfirmedOwnerTime)
+    }
+
+    private mutating func postponeCheck(now: Instant) {
+        checkAt = now + (isResting ? SinkLimits.quietInterval : patience)
     }
 }
 

@@ -35,8 +35,8 @@ struct RefusalRun {
     /// What `blameOlderHalf` has given up since a message was accepted.
     private var blamedBytes = 0
     /// The first of those that have used this partition, up to one more than a few.
-    private var topics: [[UInt8]] = []
-    private var publishers: [[UInt8]] = []
+    private var topics: [TenantScoped] = []
+    private var publishers: [TenantScoped] = []
     private var failing = FailingSenders()
     /// One of these is set while messages are held.
     private var probes: ProbeRounds?
@@ -197,11 +197,11 @@ struct RefusalRun {
     }
 
     mutating func recordSender(of message: SinkMessage) {
-        if topics.count <= SenderSurvey.fewSenders, !topics.contains(message.topic) {
-            topics.append(message.topic)
+        if topics.count <= SenderSurvey.fewSenders, !topics.contains(message.scopedTopic) {
+            topics.append(message.scopedTopic)
         }
-        if publishers.count <= SenderSurvey.fewSenders, !publishers.contains(message.clientID) {
-            publishers.append(message.clientID)
+        if publishers.count <= SenderSurvey.fewSenders, !publishers.contains(message.scopedPublisher) {
+            publishers.append(message.scopedPublisher)
         }
     }
 

@@ -39,11 +39,11 @@ struct SenderSurvey {
     /// More probes than this would say nothing new about the destination.
     static let probesMax = 256
 
-    private var topics: Set<[UInt8]> = []
+    private var topics: Set<TenantScoped> = []
     /// Topics of which only refused probes have been seen. Their next message is a probe too, so
     /// that one bad message does not hide a healthy device.
-    private var refusedTopics: Set<[UInt8]> = []
-    private var publishers: Set<[UInt8]> = []
+    private var refusedTopics: Set<TenantScoped> = []
+    private var publishers: Set<TenantScoped> = []
     /// Messages before this sequence number have been seen.
     private var end: UInt64 = 0
     /// Two lists, so that one device with thousands of topics cannot hide the other devices.
@@ -61,12 +61,12 @@ struct SenderSurvey {
         for offset in waiting.count(before: end)..<waiting.count {
             guard publishers.count <= Self.probesMax else { return }
             let sequence = waiting.sequence(at: offset)
-            let topic = waiting[offset].topic
+            let topic = waiting[offset].scopedTopic
             let isNewTopic = topics.insert(topic).inserted || refusedTopics.remove(topic) != nil
             if isNewTopic, offset >= held, waiting[note: offset].refusal != nil {
                 refusedTopics.insert(topic)
             }
-            let isNewPublisher = publishers.insert(waiting[offset].clientID).inserted
+            let isNewPublisher = publishers.insert(waiting[offset].scopedPublisher).inserted
             end = sequence + 1
             guard offset > 0 else { continue }
             switch (isNewTopic, isNewPublisher) {

@@ -28,6 +28,10 @@ package enum SinkLimits {
     static let retryAfterMax = Duration.seconds(600)
     /// How often a node checks who owns each partition, and an idle connector its connection.
     static let reviewInterval = Duration.seconds(1)
+    /// After this long without messages or changes, a sink is quiet; see `Quietness`.
+    package static let quietTime = Duration.seconds(5)
+    /// How often a quiet sink checks its owners, its queues and its connections.
+    package static let quietInterval = Duration.seconds(30)
     /// How soon a review that has failed is repeated.
     static let reviewRetry = Duration.milliseconds(200)
     /// How long each node in the ranking waits for the one before it to attach.
@@ -41,7 +45,8 @@ package enum SinkLimits {
     static let probeTime = Duration.seconds(2)
     /// How long a node leaves a partition to others after it could not reach the destination.
     package static let cutOffTime = Duration.seconds(600)
-    /// An owner stops if the queue's range has not confirmed it for this long.
+    /// An owner stops if the queue's range has not confirmed it for this long. The time in which
+    /// the sink is quiet does not count.
     static let unconfirmedOwnerTime = Duration.seconds(10)
     /// After this long without entries, a reader checks whether the leader has lost its credit.
     static let silenceTime = Duration.milliseconds(500)

@@ -13,7 +13,7 @@ import Sinks
 /// `Blame` decides what a failure means, and `BatchSize` and `RefusalRun` apply that. Owned by one
 /// thread, and bounded by what it is given. Invariants:
 ///
-/// - No message is sent after a later one of its topic was confirmed.
+/// - No message is sent after a later one of its tenant and topic was confirmed.
 /// - Nothing is sent while a dead letter or a drop by `OutageCutoff` is not stored. The next owner
 ///   knows nothing of the outage, and would send the dropped messages after later ones.
 /// - A destination with a progress mark is sent only the oldest waiting messages, because it takes
@@ -285,7 +285,7 @@ package struct SinkMachine {
         if !result.wroteNothing, !accepted.isEmpty {
             refusals.recordAcceptance(of: accepted, in: waiting)
             if sentOffset > 0 {
-                done = setAside(overtakenOn: Set(Array(accepted).map { waiting[$0].topic }))
+                done = setAside(overtakenOn: Set(Array(accepted).map { waiting[$0].scopedTopic }))
             }
         }
         for offset in offsets {
@@ -310,8 +310,8 @@ package struct SinkMachine {
     }
 
     /// Returns the offsets of the messages before the latest batch that have one of these topics.
-    private mutating func setAside(overtakenOn topics: Set<[UInt8]>) -> [Int] {
-        let overtaken = (0..<sentOffset).filter { topics.contains(waiting[$0].topic) }
+    private mutating func setAside(overtakenOn topics: Set<TenantScoped>) -> [Int] {
+        let overtaken = (0..<sentOffset).filter { topics.contains(waiting[$0].scopedTopic) }
         for offset in overtaken {
             let reason = waiting[note: offset].refusal
             invariant(reason != nil, "a sink has overtaken a message that was never refused")

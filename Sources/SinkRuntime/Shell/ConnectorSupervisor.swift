@@ -7,12 +7,15 @@ import Queues
 /// Looks after one sink or source on this node, from its creation until its queues are gone.
 ///
 /// Every node has one, on a thread of its own, so a range without a quorum delays only the sinks
-/// that have a queue in it. It never waits for a destination.
-final class ConnectorSupervisor {
+/// that have a queue in it. It never waits for a destination. The thread ends while the sink is
+/// quiet, and `schedule` ensures that only one thread uses the supervisor at a time.
+final class ConnectorSupervisor: @unchecked Sendable {
     /// The first revision that this node has seen. Name, number and partitions never change.
-    private let record: StoredConnector
+    let record: StoredConnector
+    let alarmQueueID: [UInt8]
+    /// It must be woken when the records change or the node stops.
+    let schedule: ReviewSchedule
     private let environment: SinkEnvironment
-    private let wakeup: any Wakeup
     private let channel: NodeChannel
     private let partitions: [PartitionOwnership]
     private let metrics: SinkMetrics
@@ -22,36 +25,66 @@ final class ConnectorSupervisor {
     /// The last revision that was logged as unreadable.
     private var unreadable: UInt64?
 
-    /// `wakeup` must be signalled when the records change or the node stops.
-    init(_ record: StoredConnector, _ environment: SinkEnvironment, _ wakeup: any Wakeup)
+    init(_ record: StoredConnector, _ environment: SinkEnvironment, _ schedule: ReviewSchedule)
         throws(QueueError)
     {
         let channel = try NodeChannel(environment.gateway)
         (self.record, self.environment) = (record, environment)
-        (self.wakeup, self.channel) = (wakeup, channel)
+        (self.schedule, self.channel) = (schedule, channel)
+        alarmQueueID = record.alarmQueue.clientID
         let probe = ReachabilityProbe(channel.runtime)
         partitions = (0..<record.partitions).map {
-            PartitionOwnership(record, number: $0, channel, environment, probe, supervisor: wakeup)
+            PartitionOwnership(record, number: $0, channel, environment, probe, schedule)
         }
         metrics = SinkMetrics(record, in: environment.gateway.serviceMetrics)
     }
 
+    private var wakeup: any Wakeup { schedule.wakeup }
+
+    /// Reviews until the sink is quiet, its queues are gone, or the node stops.
     func run() {
-        defer { metrics.unregister() }
+        for partition in partitions { partition.resumeReviews() }
+        guard reviewUntilQuiet() else {
+            metrics.unregister()
+            return schedule.recordStop(next: .ended)
+        }
+        CoverageMark.sinkQuiet.reach()
+        schedule.recordStop(next: .waiting(until: channel.now + SinkLimits.quietInterval))
+    }
+
+    /// Returns false if the supervisor has ended.
+    private func reviewUntilQuiet() -> Bool {
         while true {
             let seen = wakeup.count
             guard !environment.isStopping else {
-                return stopPartitions(within: SinkLimits.stopTime)
+                stopPartitions(within: SinkLimits.stopTime)
+                return false
             }
+            orderPace()
             var pause = SinkLimits.reviewRetry
+            var isIdle = false
             do {
-                guard let assignment = try currentAssignment() else { return try remove() }
+                guard let assignment = try currentAssignment() else {
+                    try remove()
+                    return false
+                }
                 pause = try review(assignment)
+                isIdle = assignment.mayBeQuiet && replay == nil && partitions.allSatisfy(\.isIdle)
             } catch {
                 // The status shows that a partition has no owner, or that its range is silent.
             }
+            schedule.recordReview(isIdle: isIdle)
+            if orderPace() { return true }
             wakeup.wait(after: seen, until: channel.now + pause)
         }
+    }
+
+    /// Tells the partitions' threads whether the sink is quiet, and returns that.
+    @discardableResult
+    private func orderPace() -> Bool {
+        let isQuiet = schedule.isQuiet
+        for partition in partitions { partition.run?.order { $0.isQuiet = isQuiet } }
+        return isQuiet
     }
 
     /// Returns nil if the record is deleted.

@@ -17,13 +17,17 @@ import Sinks
 final class PartitionOwnership {
     let monitor: PartitionMonitor
     private(set) var run: PartitionRun?
+    /// Whether the last review has found nothing to send, and no reason for another owner.
+    private(set) var isIdle = false
     private let number: Int
     private let queue: ManagedQueue
     private let environment: SinkEnvironment
-    private let supervisor: any Wakeup
+    private let schedule: ReviewSchedule
     private var election: OwnerElection
     /// When the queue's range last named this node as the owner.
     private var confirmedAt = Instant.zero
+    /// The other nodes that could own the partition, as of the last review.
+    private var peers: [NodeID] = []
     private let probe: ReachabilityProbe
     /// When this node last could not connect as the owner.
     private var cutOffAt: Instant?
@@ -33,13 +37,13 @@ final class PartitionOwnership {
 
     init(
         _ record: StoredConnector, number: Int, _ channel: NodeChannel,
-        _ environment: SinkEnvironment, _ probe: ReachabilityProbe, supervisor: any Wakeup
+        _ environment: SinkEnvironment, _ probe: ReachabilityProbe, _ schedule: ReviewSchedule
     ) {
         self.probe = probe
         queue = ManagedQueue(record.queues[number], channel)
         election = OwnerElection(queue: queue.name.clientID, node: channel.address.node)
         monitor = PartitionMonitor(record, partition: number, environment)
-        (self.number, self.environment, self.supervisor) = (number, environment, supervisor)
+        (self.number, self.environment, self.schedule) = (number, environment, schedule)
     }
 
     /// `summary` is the state of the queue, or nil if its range did not respond.
@@ -50,6 +54,8 @@ final class PartitionOwnership {
     {
         let now = queue.channel.now
         let isCandidate = candidates.contains(queue.channel.address.node)
+        isIdle = false
+        peers = candidates.filter { $0 != queue.channel.address.node }
         if let run {
             let isOwner = summary.map { $0.isAttached && $0.ownerEpoch == run.epoch }
             if isOwner == true { confirmedAt = now }
@@ -61,14 +67,32 @@ final class PartitionOwnership {
             let isCutOff =
                 candidates.count > 1 && monitor.report.state == .retrying && run.orders.mayConnect
                 && probe.reaches(run.definition.addresses) == false
-            if isCutOff { cutOffAt = now }
             monitor.setCutOff(isCutOff)
+            if isCutOff {
+                cutOffAt = now
+                queue.channel.wakeSupervisors(of: run.record, on: peers)
+            }
             collect(detaching: !isCandidate)
         }
         guard let summary else { throw QueueError(.refused(.unavailable)) }
         if run == nil { try attachIfDue(assignment, summary, candidates) }
         if let run, !run.channel.isClosed { try apply(assignment, to: run) }
+        isIdle =
+            summary.queuedMessages == 0 && summary.principal != ManagedQueue.unableUser
+            && summary.owner.map { $0.node == election.rank(candidates).first } == true
+            && isRunning(assignment, owner: summary.owner?.node)
     }
+
+    /// Only the owner knows. It wakes the other nodes if they should replace it.
+    private func isRunning(_ assignment: ConnectorAssignment, owner: NodeID?) -> Bool {
+        guard let run else { return owner != queue.channel.address.node }
+        let report = monitor.report
+        return run.orders.stopBy == nil && report.state == .running
+            && report.revision == assignment.revision
+    }
+
+    /// Call it when the reviews go on after a pause, in which nobody has asked for a confirmation.
+    func resumeReviews() { confirmedAt = queue.channel.now }
 
     /// Tells the thread to stop. Later calls cancel it once the time is over.
     func stop(within span: Duration) {
@@ -84,7 +108,10 @@ final class PartitionOwnership {
         guard let run else { return }
         if run.orders.stopBy != nil { stop(within: SinkLimits.stopTime) }
         guard run.ended.hasOpened else { return }
-        if detaching { queue.detach(run.epoch) }
+        if detaching {
+            queue.detach(run.epoch)
+            queue.channel.wakeSupervisors(of: run.record, on: peers)
+        }
         self.run = nil
         monitor.setOwner(false)
     }
@@ -115,11 +142,12 @@ final class PartitionOwnership {
         let own = ManagedQueue(queue.name, try NodeChannel(environment.gateway))
         let attachment = try own.attach(
             after: summary, limits: assignment.definition.queueLimits, isAble: isAble())
-        let run = PartitionRun(assignment, partition: number, own, attachment, monitor, environment)
+        let run = PartitionRun(
+            assignment, partition: number, own, attachment, monitor, environment, schedule)
         (self.run, confirmedAt) = (run, queue.channel.now)
         if summary.isAttached { CoverageMark.sinkTakeover.reach() }
         monitor.setOwner(true)
-        PartitionThread.start(run, supervisor: supervisor)
+        PartitionThread.start(run)
     }
 
     private func isOwnerCutOff(_ summary: SessionSummary) -> Bool {

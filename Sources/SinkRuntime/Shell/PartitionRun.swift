@@ -15,6 +15,8 @@ final class PartitionRun: Sendable {
         var isPaused = true
         /// False while a restore keeps the connector from using the network.
         var mayConnect = false
+        /// See `Quietness`.
+        var isQuiet = false
         /// If set, the thread starts nothing new, and is cancelled at this time.
         var stopBy: Instant?
         /// For a source, the sinks whose messages it would bring back.
@@ -32,6 +34,7 @@ final class PartitionRun: Sendable {
     let queue: ManagedQueue
     let monitor: PartitionMonitor
     let environment: SinkEnvironment
+    let schedule: ReviewSchedule
     let ended = Latch()
     /// Set by the thread when the remote broker had no session, and taken by the supervisor.
     let lostSession = Guarded<BridgeState?>(nil)
@@ -40,8 +43,9 @@ final class PartitionRun: Sendable {
     init(
         _ assignment: ConnectorAssignment, partition: Int, _ queue: ManagedQueue,
         _ attachment: (epoch: OwnerEpoch, incarnation: UInt64), _ monitor: PartitionMonitor,
-        _ environment: SinkEnvironment
+        _ environment: SinkEnvironment, _ schedule: ReviewSchedule
     ) {
+        self.schedule = schedule
         (record, definition) = (assignment.record, assignment.definition)
         (epoch, incarnation) = (attachment.epoch, attachment.incarnation)
         (self.partition, self.queue) = (partition, queue)

@@ -14,8 +14,8 @@ struct PartitionThread {
     private var upkeep: Backoff
     private var maintainedAt = Instant.zero
 
-    /// Opens `run.ended` and signals the supervisor when the thread has ended or cannot start.
-    static func start(_ run: PartitionRun, supervisor: any Wakeup) {
+    /// Opens `run.ended` and wakes the supervisor when the thread has ended or cannot start.
+    static func start(_ run: PartitionRun) {
         run.environment.countRunning(1)
         let end: @Sendable () -> Void = {
             run.environment.countRunning(-1)
@@ -29,7 +29,7 @@ struct PartitionThread {
                 connector.close()
             }
             end()
-            supervisor.signal()
+            run.schedule.wake()
         }
         guard !hasStarted else { return }
         run.monitor.setFailure(ConnectorFailure(.temporary, "the node cannot start a thread"))
@@ -75,6 +75,10 @@ struct PartitionThread {
             if orders.isPaused { retryNow() }
             var deadline =
                 orders.mayConnect ? maintain() : run.channel.now + SinkLimits.reviewInterval
+            // Whatever ends the wait earlier, the connection is checked before the next batch.
+            if orders.isQuiet, upkeep.failure == nil {
+                deadline = maintainedAt + SinkLimits.quietInterval
+            }
             if let feeder, let delivery, !orders.isPaused, orders.handover == nil {
                 let next = feeder.step(
                     searchWindow: delivery.searchWindow, lastRemoval: delivery.finishedAt)
@@ -84,7 +88,8 @@ struct PartitionThread {
                 deadline = min(
                     deadline,
                     try delivery.step(
-                        isPaused: orders.isPaused, isFeederFull: feeder?.isFull == true))
+                        isPaused: orders.isPaused, isQuiet: orders.isQuiet,
+                        isFeederFull: feeder?.isFull == true))
             }
             if let intake { deadline = min(deadline, intake.step(orders)) }
             let bridge = connector.bridge
@@ -95,6 +100,7 @@ struct PartitionThread {
             ].lazy.compactMap { $0 }.first
             if reported != .some(failure), !run.channel.isClosed {
                 run.monitor.setFailure(failure)
+                run.schedule.recordActivity()
                 reported = .some(failure)
             }
             if orders.stopBy != nil, intake?.isBusy != true { break }

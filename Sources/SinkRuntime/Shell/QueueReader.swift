@@ -32,6 +32,8 @@ final class QueueReader {
 
     func setWindow(_ window: ReaderCredit.Amount) { credit.window = window }
 
+    func setQuiet(_ isQuiet: Bool) { credit.isQuiet = isQuiet }
+
     func finish(_ receipts: [QueueReceipt]) { finished += receipts }
 
     /// Passes on the entries that have arrived, and sends the acknowledgements and credit that are

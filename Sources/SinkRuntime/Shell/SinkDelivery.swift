@@ -71,14 +71,17 @@ final class SinkDelivery {
 
     /// Sends at most one batch. Returns when to call it again. Throws if the queue has a new owner,
     /// or does not store drops.
-    func step(isPaused: Bool, isFeederFull: Bool) throws(QueueError) -> Instant {
+    func step(isPaused: Bool, isQuiet: Bool, isFeederFull: Bool) throws(QueueError) -> Instant {
         let now = run.channel.now
+        reader.setQuiet(isQuiet)
         reader.setWindow(window(isPaused: isPaused))
         let (incarnation, partition) = (run.incarnation &+ run.record.idOffset, run.partition)
         let clock = run.environment.clock
         let wallTime = clock.plausible(run.environment.node.wallTime(), at: now)
         let clusterTime = clock.clusterTime(at: now)
+        var hasRead = false
         try reader.read { entry, receipt in
+            hasRead = true
             var message = entry
             message.correctFutureTime(wallTime: wallTime, clusterTime: clusterTime)
             (message.id.incarnation, message.id.partition) = (incarnation, partition)
@@ -88,6 +91,7 @@ final class SinkDelivery {
             if let gate { return gate.hold(message, receipt) }
             machine.add(message, receipt, now: now)
         }
+        if hasRead { run.schedule.recordActivity() }
         for (message, receipt) in gate?.release(window: window(isPaused: isPaused)) ?? [] {
             machine.add(message, receipt, now: now)
         }

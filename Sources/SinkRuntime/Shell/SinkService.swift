@@ -11,7 +11,8 @@ import Queues
 ///                             ──> PartitionThread: one for each partition that this node owns
 ///                       ──> GroupLetterThread: one, if a group limits its deliveries
 /// ```
-/// Without sinks, its thread sleeps until the configuration changes.
+/// Without sinks, its thread sleeps until the configuration changes. Otherwise it starts the thread
+/// of each supervisor that is due, and watches the cluster for those that are quiet.
 package final class SinkService: NodeService, Sendable {
     /// How long a stopped node waits for the connectors to close.
     private static let closeTime = Duration.seconds(2)
@@ -20,7 +21,7 @@ package final class SinkService: NodeService, Sendable {
     private let environment: SinkEnvironment
     private let runtime: any ServiceRuntime
     private let wakeup: any Wakeup
-    private let supervisors = Guarded<[StoredKey: any Wakeup]>([:])
+    private let supervisors = Guarded<[ConnectorSupervisor]>([])
     /// Signalled when the sinks may begin.
     private let started: any Wakeup
 
@@ -33,6 +34,10 @@ package final class SinkService: NodeService, Sendable {
 
     package func start() throws(NodeStartError) {
         environment.gateway.connectors.onDrain { [supervisors] in Self.wake(supervisors) }
+        environment.gateway.connectors.onMissingReport { [supervisors] queue in
+            supervisors.withLock { $0 }.first { $0.alarmQueueID == queue }?.schedule
+                .recordActivity()
+        }
         let definitions = SupervisorThread(environment.gateway, stopped: environment.stopped)
         guard definitions.start(onRepair: { [started] in started.signal() }),
             runtime.start(name: "apus-sinks", { self.run() })
@@ -56,8 +61,8 @@ package final class SinkService: NodeService, Sendable {
         }
     }
 
-    private static func wake(_ supervisors: Guarded<[StoredKey: any Wakeup]>) {
-        for supervisor in supervisors.withLock({ $0 }).values { supervisor.signal() }
+    private static func wake(_ supervisors: Guarded<[ConnectorSupervisor]>) {
+        for supervisor in supervisors.withLock({ $0 }) { supervisor.schedule.wake() }
     }
 
     private func run() {
@@ -66,21 +71,49 @@ package final class SinkService: NodeService, Sendable {
         var known = (revision: UInt64(0), records: [StoredConnector]())
         var watched: UInt64?
         var servesGroups = false
+        // The revision of the sinks and sources that all have a supervisor.
+        var supervised: UInt64?
+        var cluster = ClusterWatch(environment.gateway)
         warnOfRestorePause(store.snapshot)
         while true {
             let seen = wakeup.count
-            guard !environment.isStopping else { return }
+            guard !environment.isStopping else { return endSupervisors() }
             let revision = refresh(&known, from: store.snapshot)
             if watched != revision, store.wait(for: revision + 1, { [wakeup] in wakeup.signal() }) {
                 watched = revision
             }
             let needsThread = !servesGroups && !GroupLetterThread.groups(in: store.snapshot).isEmpty
             if needsThread { servesGroups = GroupLetterThread.start(environment) }
+            if removeEnded() { supervised = nil }
+            if supervised != known.revision, supervise(known.records) {
+                supervised = known.revision
+            }
+            var due = startSupervisors()
+            let all = supervisors.withLock { $0 }
+            if !all.isEmpty {
+                if cluster.hasChanged() { for one in all { one.schedule.recordActivity() } }
+                due = min(due, cluster.dueAt)
+            }
             let isComplete =
-                known.records.allSatisfy(supervise) && watched == revision
+                supervised == known.revision && watched == revision
                 && (servesGroups || !needsThread)
-            let retryAt = runtime.now + SinkLimits.reviewInterval
-            wakeup.wait(after: seen, until: isComplete ? .distantFuture : retryAt)
+            if !isComplete { due = min(due, runtime.now + SinkLimits.reviewInterval) }
+            wakeup.wait(after: seen, until: due)
+        }
+    }
+
+    /// A quiet supervisor needs a thread once more, to stop its partitions.
+    private func endSupervisors() {
+        while true {
+            let seen = wakeup.count
+            removeEnded()
+            let all = supervisors.withLock { $0 }
+            guard !all.isEmpty else { return }
+            for supervisor in all {
+                guard case .waiting = supervisor.schedule.phase else { continue }
+                if !start(supervisor) { supervisor.run() }
+            }
+            wakeup.wait(after: seen, until: runtime.now + SinkLimits.reviewInterval)
         }
     }
 
@@ -113,23 +146,50 @@ package final class SinkService: NodeService, Sendable {
         changed += gone.values
         let tenants = Set(changed.map(\.tenant))
         changed += new.filter { $0.role == .source && tenants.contains($0.tenant) }
-        let all = supervisors.withLock { $0 }
-        for record in changed { all[record.key]?.signal() }
+        let keys = Set(changed.map(\.key))
+        for supervisor in supervisors.withLock({ $0 }) where keys.contains(supervisor.record.key) {
+            supervisor.schedule.wake()
+        }
     }
 
-    /// Starts the record's supervisor unless its name has one. Returns false if that has failed.
-    private func supervise(_ record: StoredConnector) -> Bool {
-        guard !record.isDeleted, supervisors.withLock({ $0[record.key] == nil }) else {
-            return true
+    /// Makes a supervisor for each record whose name has none. Returns false if that has failed.
+    private func supervise(_ records: [StoredConnector]) -> Bool {
+        let taken = Set(supervisors.withLock { $0 }.map(\.record.key))
+        for record in records where !record.isDeleted && !taken.contains(record.key) {
+            let schedule = ReviewSchedule(runtime, service: wakeup)
+            guard let supervisor = try? ConnectorSupervisor(record, environment, schedule) else {
+                return false
+            }
+            supervisors.withLock { $0.append(supervisor) }
         }
-        let own = runtime.makeWakeup()
-        supervisors.withLock { $0[record.key] = own }
-        let hasStarted = runtime.start(name: "apus-sinks") { [self] in
-            try? ConnectorSupervisor(record, environment, own).run()
-            supervisors.withLock { $0[record.key] = nil }
-            wakeup.signal()
+        return true
+    }
+
+    /// Returns whether any supervisor had ended.
+    @discardableResult
+    private func removeEnded() -> Bool {
+        let all = supervisors.withLock { $0 }
+        let remaining = all.filter { $0.schedule.phase != .ended }
+        supervisors.withLock { $0 = remaining }
+        return remaining.count < all.count
+    }
+
+    /// Starts the supervisors that are due, and returns when the next one is.
+    private func startSupervisors() -> Instant {
+        let now = runtime.now
+        var next = Instant.distantFuture
+        for supervisor in supervisors.withLock({ $0 }) {
+            guard case .waiting(let due) = supervisor.schedule.phase else { continue }
+            if due > now {
+                next = min(next, due)
+            } else if !start(supervisor) {
+                next = min(next, now + SinkLimits.reviewInterval)
+            }
         }
-        if !hasStarted { supervisors.withLock { $0[record.key] = nil } }
-        return hasStarted
+        return next
+    }
+
+    private func start(_ supervisor: ConnectorSupervisor) -> Bool {
+        supervisor.schedule.start { supervisor.run() }
     }
 }
