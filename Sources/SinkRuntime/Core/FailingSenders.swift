@@ -58,10 +58,12 @@ struct FailingSenders {
         if suspectCount == 0 { witnesses = ([], []) }
         let message = waiting[offset]
         let isRegular = (offset + 1..<waiting.count).contains {
-            waiting[$0].scopedPublisher == message.scopedPublisher && waiting[$0].scopedTopic == message.scopedTopic
+            waiting[$0].scopedPublisher == message.scopedPublisher
+                && waiting[$0].scopedTopic == message.scopedTopic
         }
         let sender = Sender(
-            publisher: message.scopedPublisher, topic: isRegular ? nil : message.scopedTopic, failedAt: now,
+            publisher: message.scopedPublisher, topic: isRegular ? nil : message.scopedTopic,
+            failedAt: now,
             isAtFault: isAtFault(for: message),
             hadWitnesses: senders.contains { $0.hadWitnesses && $0.hasSent(message) })
         senders = senders.filter { !$0.hasSent(message) }.suffix(Self.countMax - 1)

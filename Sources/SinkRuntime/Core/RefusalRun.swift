@@ -200,7 +200,9 @@ struct RefusalRun {
         if topics.count <= SenderSurvey.fewSenders, !topics.contains(message.scopedTopic) {
             topics.append(message.scopedTopic)
         }
-        if publishers.count <= SenderSurvey.fewSenders, !publishers.contains(message.scopedPublisher) {
+        if publishers.count <= SenderSurvey.fewSenders,
+            !publishers.contains(message.scopedPublisher)
+        {
             publishers.append(message.scopedPublisher)
         }
     }

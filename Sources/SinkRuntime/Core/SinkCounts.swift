@@ -1,3 +1,6 @@
+import Policy
+import Sinks
+
 /// What a partition has done with messages.
 package struct SinkCounts: Equatable, Sendable {
     /// Confirmed by the destination or, for a source, published.
@@ -13,8 +16,21 @@ package struct SinkCounts: Equatable, Sendable {
     package var shed = 0
     /// The reason for the latest dead letter.
     package var lastRejection: String?
+    /// In a sink for all tenants, whose messages `expired` and `looped` count.
+    package private(set) var expiredByTenant: [TenantName: Int] = [:]
+    private(set) var loopedByTenant: [TenantName: Int] = [:]
 
     package init() {}
+
+    mutating func recordExpired(_ message: SinkMessage) {
+        expired += 1
+        if let tenant = message.id.tenant { expiredByTenant[tenant, default: 0] += 1 }
+    }
+
+    mutating func recordLooped(_ message: SinkMessage) {
+        looped += 1
+        if let tenant = message.id.tenant { loopedByTenant[tenant, default: 0] += 1 }
+    }
 
     package var dropped: Int { expired + looped + shed }
 

@@ -65,7 +65,7 @@ package struct SinkMachine {
         let isBridge = if case .mqtt = sink.destination { true } else { false }
         refusals = RefusalRun(blockAfter: sink.blockAfter, isBridge: isBridge)
         bytesMax = batch?.bytes ?? sink.batch.bytes
-        delay = sink.batch.delay
+        delay = sink.tenant == nil ? ListingPace.remainder(of: sink.batch.delay) : sink.batch.delay
         conditions = sink.conditions
         self.loopGuard = loopGuard
         hasProgressMark = sink.hasProgressMark
@@ -93,6 +93,9 @@ package struct SinkMachine {
 
     package var waitingBytes: Int { waiting.byteCount }
 
+    /// The receipts of the letters that are not stored yet, in the order of `deadLetter`.
+    var letterReceipts: [QueueReceipt] { letters.map(\.receipt) }
+
     // MARK: Input
 
     /// The message's `expiry` counts from its `id.time`.
@@ -105,12 +108,12 @@ package struct SinkMachine {
             return finished.append(receipt)
         }
         guard loopGuard?.isLooping(message) != true else {
-            counts.looped += 1
+            counts.recordLooped(message)
             return finished.append(receipt)
         }
         guard cutoff?.drops(message) != true else {
             hasUnstoredDrops = true
-            counts.expired += 1
+            counts.recordExpired(message)
             return finished.append(receipt)
         }
         cutoff?.recordWaiting(message)
@@ -133,6 +136,13 @@ package struct SinkMachine {
     mutating func addLetter(_ message: SinkMessage, reason: String) {
         letters.append((message.asDeadLetter(reason: reason), QueueReceipt(unstored: message)))
         counts.lastRejection = reason
+    }
+
+    /// Forgets the messages and letters with these receipts, without finishing or counting them.
+    package mutating func withdraw(_ sequences: Set<UInt64>) {
+        guard !sequences.isEmpty else { return }
+        letters.removeAll { sequences.contains($0.receipt.sequence) }
+        remove((0..<waiting.count).filter { sequences.contains(waiting.sequence(at: $0)) })
     }
 
     /// Notes that the connector has failed to connect between two batches.
@@ -183,7 +193,7 @@ package struct SinkMachine {
                 return send(from: 0, messagesMax: 1, now: now)
             }
             if isDue {
-                let failure = refusals.failure(waiting[note: 0].refusal ?? "")
+                let failure = refusals.failure(oldestRefusal)
                 backoff.fail(failure.isHandlerError ? namingOldest(failure) : failure, now: now)
             }
             return .wait(until: backoff.retryAt)
@@ -245,11 +255,16 @@ package struct SinkMachine {
         refusals.abandonRound()
     }
 
+    private var oldestRefusal: String {
+        waiting[0].naming(tenantIn: waiting[note: 0].refusal ?? "")
+    }
+
     private func namingOldest(_ cause: ConnectorFailure) -> ConnectorFailure {
         let topic = String(decoding: waiting[0].topic.prefix(100), as: UTF8.self)
         var failure = cause
+        let skip = "sinks skip" + (waiting[0].id.tenant.map { " --tenant \($0)" } ?? "")
         failure.reason +=
-            " (for message \(waiting[0].id) on \(topic) alone; `sinks skip` sets it aside)"
+            " (for message \(waiting[0].id) on \(topic) alone; `\(skip)` sets it aside)"
         return failure
     }
 
@@ -325,7 +340,7 @@ package struct SinkMachine {
         var message = waiting[offset]
         message.properties.removeSubrange(waiting[note: offset].propertyBytes...)
         letters.append((message.asDeadLetter(reason: reason), waiting[note: offset].receipt))
-        counts.lastRejection = reason
+        counts.lastRejection = message.naming(tenantIn: reason)
     }
 
     private mutating func remove(_ offsets: [Int]) {
@@ -341,7 +356,7 @@ package struct SinkMachine {
             let note = waiting[note: offset]
             if note.expiresAt <= now || cutoff?.drops(waiting[offset]) == true {
                 if note.expiresAt > now { hasUnstoredDrops = true }
-                counts.expired += 1
+                counts.recordExpired(waiting[offset])
                 finished.append(note.receipt)
                 expired.append(offset)
             } else if let seconds = waiting[offset].expiry {

@@ -13,6 +13,11 @@ extension SinkMessage {
     var scopedTopic: TenantScoped { scoped(topic) }
     var scopedPublisher: TenantScoped { scoped(clientID) }
 
+    /// In a sink for all tenants, an operator needs the tenant to find the message.
+    func naming(tenantIn reason: String) -> String {
+        id.tenant.map { "tenant '\($0)': \(reason)" } ?? reason
+    }
+
     private func scoped(_ name: [UInt8]) -> TenantScoped {
         TenantScoped(name: name, tenant: id.tenant)
     }

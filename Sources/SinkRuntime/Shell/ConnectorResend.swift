@@ -6,13 +6,18 @@ import Sinks
 /// Sends the dead letters of a sink or source on their way again, under its current definition.
 struct ConnectorResend {
     private let assignment: ConnectorAssignment
+    /// Whose letters they are.
+    private let tenant: TenantName
     private let channel: NodeChannel
     private let deadline: Instant
 
-    init(_ record: StoredConnector, _ channel: NodeChannel, deadline: Instant) throws(QueueError) {
+    init(
+        _ record: StoredConnector, in tenant: TenantName, _ channel: NodeChannel, deadline: Instant
+    ) throws(QueueError) {
         let configuration = try channel.currentConfiguration()
         guard let stored = configuration.connector(record.role, record.name) else { throw .lost }
         assignment = try ConnectorAssignment(stored, in: configuration)
+        self.tenant = tenant
         self.channel = channel
         self.deadline = deadline
     }
@@ -26,14 +31,14 @@ struct ConnectorResend {
         var inbound = [(index: Int, message: SinkMessage)]()
         for (index, letter) in letters.enumerated() {
             guard letter.message.clientID == record.inboundPublisher else {
-                failures[index] = exclusion(of: letter.message)
+                failures[index] = exclusion(of: message(of: letter))
                 if failures[index] == nil { outbound.append(index) }
                 continue
             }
             do { inbound.append((index, try prepare(letter))) } catch { failures[index] = error }
         }
         let isDone = try ManagedQueue.append(
-            outbound.map { renewed(letters[$0].message) }, to: record, channel)
+            outbound.map { renewed(letters[$0].message) }, to: record, of: tenant, channel)
         for (index, isDone) in zip(outbound, isDone) where !isDone {
             failures[index] = ConnectorFailure(
                 .temporary, "\(record.subject) is full; replay the rest when it has room")
@@ -44,6 +49,12 @@ struct ConnectorResend {
             failures[inbound[rejection.offset].index] = ConnectorFailure(.message, rejection.reason)
         }
         return failures
+    }
+
+    private func message(of letter: DeadLetter) -> SinkMessage {
+        var message = letter.message
+        message.tenant = tenant
+        return message
     }
 
     /// A letter stays if the sink would remove it from its queue unsent.
@@ -71,7 +82,7 @@ struct ConnectorResend {
         guard !LocalPublish.hasRejected(letter) else { return letter.message }
         do {
             var message = try (assignment.definition.source?.publish ?? Republish()).apply(
-                to: letter.message)
+                to: self.message(of: letter))
             for sink in assignment.pairedSinks { sink.mark(&message) }
             return message
         } catch {

@@ -23,10 +23,10 @@ package struct ConnectorStatus: Sendable {
     var isInForce: Bool { partitions.allSatisfy { $0.report.revision >= revision } }
 
     /// Queries all ranges at once, and then all owners. What does not respond is `unknown`.
-    /// See `QueueState.read` for `measured`.
+    /// See `QueueState.read` for `measured`, and `QueueState.addTenants` for `tenant`.
     static func read(
         _ stored: [(record: StoredConnector, revision: UInt64)], _ channel: NodeChannel,
-        measured: [Int]? = nil
+        measured: [Int]? = nil, tenant: TenantName? = nil
     )
         throws(QueueError) -> [ConnectorStatus]
     {
@@ -44,7 +44,11 @@ package struct ConnectorStatus: Sendable {
         return zip(stored, queues[names.count...]).map { entry, deadLetters in
             let problem = problem(reading: entry.record)
             defer { rest = rest.dropFirst(entry.record.partitions) }
-            let partitions = rest.prefix(entry.record.partitions).map { queue, response in
+            let own = rest.prefix(entry.record.partitions)
+            let states = QueueState.addTenants(
+                of: entry.record, only: tenant, to: own.map(\.0) + [deadLetters], channel
+            ) { _ in true }
+            let partitions = zip(states, own.map(\.1)).map { queue, response in
                 let owner = nodes.first { $0.node == queue.summary?.owner?.node }
                 return Partition(
                     owner: owner.map { $0.name.isEmpty ? "\($0.node.rawValue)" : $0.name },
@@ -52,7 +56,7 @@ package struct ConnectorStatus: Sendable {
             }
             return ConnectorStatus(
                 record: entry.record, revision: entry.revision, partitions: partitions,
-                deadLetters: deadLetters)
+                deadLetters: states[own.count])
         }
     }
 
@@ -92,6 +96,11 @@ package struct ConnectorStatus: Sendable {
             report.state = .unknown
             report.lastError =
                 "a partition of the stream does not respond; see `apus ctl streams show`"
+        }
+        if queue.areTenantsUnavailable {
+            report.state = .unknown
+            report.lastError =
+                "a range with queues of tenants does not respond; see `apus ctl cluster status`"
         }
         if record.isDeleted { report.state = .deleting }
         return report

@@ -141,7 +141,11 @@ final class ConnectorSupervisor: @unchecked Sendable {
                 pause = SinkLimits.reviewRetry
             }
         }
-        measure(queues, isPaused: !assignment.record.forwardsMessages)
+        let backlogs =
+            isOwned.contains(true)
+            ? QueueState.addTenants(of: assignment.record, to: queues, channel) { isOwned[$0] }
+            : queues
+        measure(backlogs, isPaused: !assignment.record.forwardsMessages)
         if let coordinator = HandoverCoordinator(assignment, channel, environment) {
             guard partitions[0].run != nil else { return pause }
             try coordinator.advance()

@@ -12,7 +12,8 @@ import Sinks
 package struct DeadLetterQueue {
     /// Whose letters they are.
     package enum Owner: Sendable {
-        case connector(StoredConnector)
+        /// Only a sink for all tenants needs `tenant`.
+        case connector(StoredConnector, tenant: TenantName? = nil)
         case group(StoredGroup)
     }
 
@@ -25,9 +26,9 @@ package struct DeadLetterQueue {
         self.owner = owner
         self.deadline = deadline
         switch owner {
-        case .connector(let record):
+        case .connector(let record, let tenant):
             subject = record.subject
-            queue = ManagedQueue(record.deadLetterQueue, channel)
+            queue = ManagedQueue(record.deadLetterQueue(of: tenant ?? record.homeTenant), channel)
         case .group(let group):
             subject = group.subject
             queue = ManagedQueue(group.deadLetterQueue, channel)
@@ -72,12 +73,14 @@ package struct DeadLetterQueue {
 
     package func remove(_ id: String, replays: Bool) throws(QueueError) {
         let letter = try letter(id)
+        defer { updateMetrics() }
         try makeReplay().remove(letter, replays: replays)
     }
 
     /// Returns the number of letters.
     package func purge() throws(QueueError) -> Int {
         let count = try queue.summary().queuedMessages
+        defer { updateMetrics() }
         let response = queue.channel.ask(queue.removal)
         guard response.bytes != nil else { throw QueueError(response) }
         return Int(count)
@@ -85,7 +88,8 @@ package struct DeadLetterQueue {
 
     /// Queues up to `limit` of the oldest letters again, or publishes received ones.
     package func replay(limit: Int) throws(QueueError) -> ReplayCounts {
-        try makeReplay().replay(limit: limit)
+        defer { updateMetrics() }
+        return try makeReplay().replay(limit: limit)
     }
 
     /// Stores the letter of a message that an operator skips, even if the letters are full.
@@ -102,10 +106,19 @@ package struct DeadLetterQueue {
         return DeadLetter(letter)
     }
 
+    /// The supervisor of a quiet sink would count the letters only much later.
+    private func updateMetrics() {
+        guard case .connector(let record, _) = owner,
+            let node = try? ManagedQueue(record.queues[0], queue.channel).summary().owner?.node
+        else { return }
+        queue.channel.wakeSupervisors(of: record, on: [node])
+    }
+
     private func makeReplay() throws(QueueError) -> LetterReplay {
         switch owner {
-        case .connector(let record):
-            let connector = try ConnectorResend(record, queue.channel, deadline: deadline)
+        case .connector(let record, _):
+            let connector = try ConnectorResend(
+                record, in: queue.name.tenant, queue.channel, deadline: deadline)
             return LetterReplay(queue: queue, deadline: deadline, resend: connector.resend)
         case .group(let group):
             let failures = GroupFailures(group, queue.channel)

@@ -39,6 +39,7 @@ struct LocalPublish {
         self.channel = channel
         startedAt = channel.now
         let publisher = record.publisher
+        let tenant = shape?.tenant ?? record.homeTenant
         channel.beginBatch()
         for original in batch {
             do throws(TemplateError) {
@@ -48,7 +49,7 @@ struct LocalPublish {
                 (message.publisher, message.payload) = (publisher, source.payload)
                 message.expirySeconds = source.expiry
                 message.properties = AdminProperties(encoded: source.properties) ?? .init()
-                let publish = AdminPublish(tenant: record.homeTenant, message: message)
+                let publish = AdminPublish(tenant: tenant, message: message)
                 let number = channel.send(.publish(publish))
                 guard let response = channel.take(number) else {
                     requests.append(.open(number))

@@ -73,9 +73,21 @@ final class PartitionRun: Sendable {
     func account(_ counts: SinkCounts) {
         guard counts != SinkCounts() else { return }
         monitor.add(counts)
-        queue.countDropped(counts.expired, .expired, "the message expired before it was sent")
-        queue.countDropped(counts.looped, .noLocal, "apus-via shows that the message would loop")
+        for (queue, count) in divide(counts.expired, counts.expiredByTenant) {
+            queue.countDropped(count, .expired, "the message expired before it was sent")
+        }
+        for (queue, count) in divide(counts.looped, counts.loopedByTenant) {
+            queue.countDropped(count, .noLocal, "apus-via shows that the message would loop")
+        }
         queue.countDropped(counts.shed, .slowConsumer, "QoS 0 arrived faster than it was published")
+    }
+
+    /// A drop counts for the tenant in whose queue the message was.
+    private func divide(_ total: Int, _ byTenant: [TenantName: Int]) -> [(ManagedQueue, Int)] {
+        guard record.tenant == nil else { return total > 0 ? [(queue, total)] : [] }
+        return byTenant.sorted { $0.key < $1.key }.map {
+            (ManagedQueue(record.queue(of: $0.key), channel), $0.value)
+        }
     }
 
     /// Stores dead letters, and returns the arguments of `SinkMachine.stored`.

@@ -8,7 +8,7 @@ import Sinks
 ///
 /// Confined to one thread, and bounded by the window of its credit. One acknowledgement is in
 /// flight at a time, while the thread goes on.
-final class QueueReader {
+final class QueueReader: PartitionReader {
     let queue: ManagedQueue
     private var credit: ReaderCredit
     private var inFlight: (number: UInt32, request: NodeRequest)?
@@ -20,14 +20,12 @@ final class QueueReader {
         credit = ReaderCredit(queue.session, epoch, window: window)
     }
 
-    /// Whether nothing more arrives until entries are finished.
     var isFull: Bool { (credit.isUsedUp || credit.isHeldBackByOldest) && finished.isEmpty }
 
     /// Whether the finished entries need several more acknowledgements. A batch would hold those
     /// up, and later batches would shrink to the credit that one of them frees.
     var isBehind: Bool { finished.count > InboxLimits.itemsPerCommandMax }
 
-    /// When to call `read` again, unless the channel's wakeup is signalled first.
     var deadline: Instant { inFlight == nil ? credit.checkAt : .distantFuture }
 
     func setWindow(_ window: ReaderCredit.Amount) { credit.window = window }
@@ -36,8 +34,6 @@ final class QueueReader {
 
     func finish(_ receipts: [QueueReceipt]) { finished += receipts }
 
-    /// Passes on the entries that have arrived, and sends the acknowledgements and credit that are
-    /// due. Throws if another reader has attached.
     func read(_ body: (SinkMessage, QueueReceipt) -> Void) throws(QueueError) {
         let now = queue.channel.now
         var damaged: [QueueReceipt] = []
@@ -55,7 +51,6 @@ final class QueueReader {
         grant()
     }
 
-    /// Waits until all finished entries are removed from the queue.
     func flush() throws(QueueError) {
         let wakeup = queue.channel.wakeup
         let deadline = queue.channel.now + ManagementLimits.requestTime

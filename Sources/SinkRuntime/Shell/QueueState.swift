@@ -9,19 +9,32 @@ package struct QueueState: Sendable {
     /// Nil if the range did not respond.
     let summary: SessionSummary?
     /// When the oldest message was published, if it was read.
-    private var oldestAt: WallTime?
+    var oldestAt: WallTime?
     /// What the sink has yet to read from its stream. Nil if a partition of that did not respond.
     private var unread: StreamBacklog? = StreamBacklog()
+    /// In a sink for all tenants: the sums of their queues, the largest queue, and its limit.
+    private var tenants: (sum: ReaderCredit.Amount, largest: ReaderCredit.Amount, limit: UInt64)?
+    /// Whether a range with queues of tenants did not respond.
+    private(set) var areTenantsUnavailable = false
 
     /// The queued messages and the unread ones. If there are too many to find the matches among
     /// the unread messages, all count.
     package var messages: Int {
-        Int(summary?.queuedMessages ?? 0) + Int(clamping: unread.map { $0.messages ?? $0.lag } ?? 0)
+        queued.messages + Int(clamping: unread.map { $0.messages ?? $0.lag } ?? 0)
     }
     /// If not, `messages` is too low.
-    package var isBacklogKnown: Bool { summary != nil && unread != nil }
+    package var isBacklogKnown: Bool { summary != nil && unread != nil && !areTenantsUnavailable }
     var isStreamUnavailable: Bool { unread == nil }
-    package var bytes: Int { Int(clamping: summary?.queuedBytes ?? 0) }
+    package var bytes: Int { queued.bytes }
+
+    /// The contents of the one queue that is nearest to the limit.
+    var fullest: ReaderCredit.Amount { tenants?.largest ?? (messages, bytes) }
+
+    private var queued: ReaderCredit.Amount {
+        tenants?.sum ?? (
+            Int(summary?.queuedMessages ?? 0), Int(clamping: summary?.queuedBytes ?? 0)
+        )
+    }
 
     package func ageSeconds(at now: WallTime) -> Int {
         Int((now.milliseconds - min(oldestAt ?? unread?.oldestAt ?? now, now).milliseconds) / 1_000)
@@ -29,8 +42,28 @@ package struct QueueState: Sendable {
 
     /// Whether a message of this size exceeds the queue's own limit.
     package func isFull(adding size: Int) -> Bool {
-        guard let limit = summary?.limits.bytesMax, limit > 0 else { return false }
-        return bytes + size > limit
+        guard let limit = tenants?.limit ?? summary?.limits.bytesMax, limit > 0 else {
+            return false
+        }
+        return fullest.bytes + size > limit
+    }
+
+    /// `backlogs` is nil if they could not be listed.
+    mutating func add(_ backlogs: [TenantBacklog]?, limit: UInt64) {
+        let all = (backlogs ?? []).map {
+            (messages: Int($0.messages), bytes: Int(clamping: $0.bytes))
+        }
+        let sum = all.reduce((messages: 0, bytes: 0)) {
+            ($0.messages + $1.messages, $0.bytes + $1.bytes)
+        }
+        tenants = (sum, all.max { $0.bytes < $1.bytes } ?? (0, 0), limit)
+        areTenantsUnavailable = backlogs == nil
+    }
+
+    /// The time of the first message in the response to a `peek`.
+    static func publishTime(_ response: AdminResponse?) -> WallTime? {
+        let oldest = response?.bytes.flatMap(PeekResponse.decode)?.messages.first
+        return oldest.map { WallTime(milliseconds: $0.publishedAt) }
     }
 
     private init(summary: SessionSummary?) { self.summary = summary }
@@ -59,8 +92,7 @@ package struct QueueState: Sendable {
                 ? queue.send(.peek(queue.session, from: 0, limit: 1)) : nil
         }
         for (index, response) in channel.wait(for: peeks).enumerated() {
-            let oldest = response?.bytes.flatMap(PeekResponse.decode)?.messages.first
-            states[index].oldestAt = oldest.map { WallTime(milliseconds: $0.publishedAt) }
+            states[index].oldestAt = publishTime(response)
         }
         var backlogs = StreamBacklogs(
             channel, pagesMax: measured == nil ? StreamBacklogs.pagesMax : 1)

@@ -36,10 +36,11 @@ package struct SinkAdministration {
         return stored.record
     }
 
-    package func status(of stored: [Versioned<StoredConnector>]) throws(QueueError)
-        -> [ConnectorStatus]
+    /// With `tenant`, a sink for all tenants shows only that tenant's messages and dead letters.
+    package func status(of stored: [Versioned<StoredConnector>], tenant: TenantName? = nil)
+        throws(QueueError) -> [ConnectorStatus]
     {
-        try ConnectorStatus.read(stored.map { ($0.record, $0.revision) }, channel)
+        try ConnectorStatus.read(stored.map { ($0.record, $0.revision) }, channel, tenant: tenant)
     }
 
     // MARK: Changes
@@ -54,6 +55,7 @@ package struct SinkAdministration {
     {
         let new = definition.record(number: channel.runtime.randomNumber() >> 16)
         if let problem = new.problem { throw QueueError(.definitionInvalid, problem) }
+        try requireVersion(for: definition)
         if let sink = definition.sink, sink.source != nil {
             _ = try StreamFeeder.cursor(for: sink, in: channel.currentConfiguration(), channel)
         }
@@ -86,6 +88,19 @@ package struct SinkAdministration {
             return record
         }
         return (try waitUntilInForce(awaitHandover(of: stored)), isNew, found?.warnings ?? [])
+    }
+
+    /// A node of the previous release could not read these definitions.
+    private func requireVersion(for definition: ConnectorDefinition) throws(QueueError) {
+        let hasAllTenants = definition.sink.map { $0.tenant == nil } == true
+        guard hasAllTenants || definition.usesTenantField,
+            try !channel.call({ $0.status($1) }).activeVersion.hasSinksForAllTenants
+        else { return }
+        let feature = hasAllTenants ? #"tenant: "*""# : "the field 'tenant' of a message"
+        throw QueueError(
+            .conflict,
+            "\(feature) needs cluster version 10; upgrade all nodes, and run "
+                + "`apus ctl cluster finalize`")
     }
 
     /// Accepting a loss never discards what can be kept, because one flag covers a whole import.
@@ -188,15 +203,17 @@ package struct SinkAdministration {
 
     private func requireEmpty(_ record: StoredConnector) throws(QueueError) {
         // Unread messages are not measured, because they stay in their stream.
-        let names = [record.deadLetterQueue] + record.queues
-        let queues = QueueState.read(names, channel, measured: []) { _ in false }
+        let names = record.queues + [record.deadLetterQueue]
+        let own = QueueState.read(names, channel, measured: []) { _ in false }
+        let queues = QueueState.addTenants(of: record, to: own, channel) { _ in false }
         guard queues.allSatisfy({ $0.isBacklogKnown }) else { throw QueueError(.refused(.unknown)) }
-        let backlog = queues.dropFirst().reduce(0) { $0 + $1.messages }
-        guard backlog + queues[0].messages > 0 else { return }
+        let backlog = queues.dropLast().reduce(0) { $0 + $1.messages }
+        let letters = queues[record.partitions].messages
+        guard backlog + letters > 0 else { return }
         throw QueueError(
             .notEmpty,
-            "\(record.subject) has \(backlog) queued messages and \(queues[0].messages) dead "
-                + "letters; use purge=true or --purge to discard them")
+            "\(record.subject) has \(backlog) queued messages and \(letters) dead letters; "
+                + "use purge=true or --purge to discard them")
     }
 
     private func notFound(_ name: String) -> QueueError {

@@ -7,7 +7,9 @@ import Sinks
 final class SinkDelivery {
     private let run: PartitionRun
     private let connector: any SinkConnector
-    private let reader: QueueReader
+    private let reader: any PartitionReader
+    /// The same object, if the sink serves all tenants.
+    private let rotation: RotatingReader?
     private let gate: HandoverGate?
     private let usualWindow: ReaderCredit.Amount
     private let batchBytes: Int
@@ -32,10 +34,19 @@ final class SinkDelivery {
             }
         let messages = run.environment.readShare.messages(
             limit: sink.batch.messages, batchBytes: batchBytes)
-        usualWindow = (messages.window, run.environment.readAhead(batchBytes: batchBytes))
+        // A tenant's message waits for all that was read before it.
+        let rotationWindow = min(messages.window, messages.batch * SinkLimits.creditBatches)
+        usualWindow = (
+            sink.tenant == nil ? rotationWindow : messages.window,
+            run.environment.readAhead(batchBytes: batchBytes)
+        )
         // A limit of 0 means none. A stream fills only half of the queue.
-        crowdingBytes = (run.definition.queueLimits.bytesMax &- 1) / StreamFeeder.fillDivisor
-        reader = QueueReader(run.queue, run.epoch, window: usualWindow)
+        let queueBytes = sink.tenant == nil ? 0 : run.definition.queueLimits.bytesMax
+        crowdingBytes = (queueBytes &- 1) / StreamFeeder.fillDivisor
+        rotation =
+            sink.tenant == nil
+            ? RotatingReader(run, window: usualWindow, batchDelay: sink.batch.delay) : nil
+        reader = rotation ?? QueueReader(run.queue, run.epoch, window: usualWindow)
         gate = HandoverGate(run, sink)
         selectionEnds = run.record.earlier.lastSequences(
             partition: run.partition, incarnation: run.incarnation)
@@ -73,9 +84,11 @@ final class SinkDelivery {
     /// or does not store drops.
     func step(isPaused: Bool, isQuiet: Bool, isFeederFull: Bool) throws(QueueError) -> Instant {
         let now = run.channel.now
-        reader.setQuiet(isQuiet)
+        (reader as? QueueReader)?.setQuiet(isQuiet)
         reader.setWindow(window(isPaused: isPaused))
-        let (incarnation, partition) = (run.incarnation &+ run.record.idOffset, run.partition)
+        // A rotation has given each message the incarnation of its own queue.
+        let incarnation = run.record.idOffset &+ (rotation == nil ? run.incarnation : 0)
+        let (tenant, partition) = (run.record.tenant, run.partition)
         let clock = run.environment.clock
         let wallTime = clock.plausible(run.environment.node.wallTime(), at: now)
         let clusterTime = clock.clusterTime(at: now)
@@ -84,13 +97,16 @@ final class SinkDelivery {
             hasRead = true
             var message = entry
             message.correctFutureTime(wallTime: wallTime, clusterTime: clusterTime)
-            (message.id.incarnation, message.id.partition) = (incarnation, partition)
+            message.id.incarnation &+= incarnation
+            message.id.partition = partition
+            message.tenant = tenant ?? message.id.tenant
             if let index = selectionEnds.firstIndex(where: { receipt.sequence <= $0 }) {
                 message.selection = UInt8(index + 1)
             }
             if let gate { return gate.hold(message, receipt) }
             machine.add(message, receipt, now: now)
         }
+        if let rotation { machine.withdraw(rotation.takeWithdrawn()) }
         if hasRead { run.schedule.recordActivity() }
         for (message, receipt) in gate?.release(window: window(isPaused: isPaused)) ?? [] {
             machine.add(message, receipt, now: now)
@@ -118,7 +134,9 @@ final class SinkDelivery {
     private func act(now: Instant, isFeederFull: Bool) throws(QueueError) -> Instant {
         let wallTime = run.environment.clock.messageTime(at: now)
         let wasSearching = machine.isSearching
-        if wasSearching, reader.isFull, now >= nextSample { sampleNewest(now: now) }
+        if wasSearching, rotation == nil, reader.isFull, now >= nextSample {
+            sampleNewest(now: now)
+        }
         let isFull =
             reader.isFull || isFeederFull && wasSearching || machine.waitingBytes >= crowdingBytes
             || gate?.isExhausted == true
@@ -133,15 +151,23 @@ final class SinkDelivery {
         case .dryRun(let batch):
             let result = connector.dryRun(batch)
             machine.sent(batch.count, result, now: run.channel.now)
-        case .deadLetter(let letters):
-            let (isStored, failure) = run.store(letters)
-            machine.stored(isStored, failure: failure, now: run.channel.now)
+        case .deadLetter(let letters): store(letters)
         case .storeDrops:
             passOnFinished()
             try gate?.flush()
             try reader.flush()
         }
         return .zero
+    }
+
+    private func store(_ letters: [SinkMessage]) {
+        guard let rotation else {
+            let (isStored, failure) = run.store(letters)
+            return machine.stored(isStored, failure: failure, now: run.channel.now)
+        }
+        let isStored = rotation.store(Array(zip(letters, machine.letterReceipts)))
+        machine.stored(isStored, failure: nil, now: run.channel.now)
+        machine.withdraw(rotation.takeWithdrawn())
     }
 
     /// Tells the machine who else waits behind a burst that fills the search.

@@ -64,6 +64,11 @@ package enum ConnectorDefinition: Sendable {
         if case .mqtt(let bridge)? = sink?.destination { bridge.resendsRetained } else { false }
     }
 
+    /// The tenant into which a sink for all tenants republishes.
+    package var targetTenant: TenantName? {
+        if case .republish(let shape)? = sink?.destination { shape.tenant } else { nil }
+    }
+
     /// What the operator should know about a valid definition.
     package var warnings: [String] { sink?.warnings ?? [] }
 

@@ -25,6 +25,12 @@ extension StoredConnector: ManagedDefinition {
         }
         guard old?.definition != definition else { return }
         let own = try ConnectorDefinition(self)
+        if let target = own.targetTenant, target != .standard, all.tenant(target) == nil {
+            throw QueueError(
+                .definitionInvalid,
+                "republish.tenant: tenant '\(target)' is not stored; create it with "
+                    + "`apus ctl tenants set \(target)`")
+        }
         guard own.isMQTT else { return }
         for other in all.connectors.map(\.record) where other.key != key && !other.isDeleted {
             guard let conflict = try? own.conflict(with: ConnectorDefinition(other)) else {

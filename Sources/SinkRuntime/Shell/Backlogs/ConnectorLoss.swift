@@ -87,6 +87,7 @@ private struct Change {
 
     /// Whether one more message of the average size exceeds the limit.
     private static func isFull(_ queue: QueueState, _ limit: Int) -> Bool {
-        queue.messages > 0 && queue.bytes + queue.bytes / queue.messages > limit
+        let (messages, bytes) = queue.fullest
+        return messages > 0 && bytes + bytes / messages > limit
     }
 }

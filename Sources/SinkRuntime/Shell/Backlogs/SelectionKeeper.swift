@@ -45,7 +45,9 @@ struct SelectionKeeper {
             }
         }
         guard let field = change.harmfulField, let obstacle = try obstacle() else { return nil }
-        let mark = try QueueMark(stored.queues, channel)
+        let mark: any BacklogMark =
+            try stored.tenant == nil
+            ? TenantBacklogMark(stored, channel) : QueueMark(stored.queues, channel)
         let count = try channel.drain([mark], isMoving: stored.forwardsMessages)[0]
         return count > 0
             ? Self.text(field, "its \(count) queued messages, because \(obstacle)") : nil
@@ -55,7 +57,7 @@ struct SelectionKeeper {
     /// older messages from its stream.
     func selections() throws(QueueError) -> EarlierSelections {
         var selections = stored.earlier
-        guard change.needsEntry, try isPermitted() else { return selections }
+        guard change.needsEntry, stored.tenant != nil, try isPermitted() else { return selections }
         if change.harmfulField == nil, try isFull() { return selections }
         selections.append(stored.definition, until: try QueueMark(stored.queues, channel).ends)
         return selections
@@ -63,6 +65,7 @@ struct SelectionKeeper {
 
     /// Why the queued messages cannot keep the old definition, or nil if they can.
     private func obstacle() throws(QueueError) -> String? {
+        guard stored.tenant != nil else { return "the sink serves all tenants" }
         guard try isPermitted() else { return "the cluster's upgrade is not finalized" }
         return try isFull() ? "they keep \(EarlierSelections.countMax) definitions already" : nil
     }
