@@ -109,8 +109,8 @@ extension WorkerServices {
         }
     }
 
-    /// What Apus publishes by itself is no usage of the tenant: events, statistics, and the messages
-    /// of sinks and sources.
+    /// What Apus publishes by itself is no usage of the tenant: events, statistics, and the
+    /// messages of sinks and sources.
     @inline(never)
     private func countAdminDisted(_ message: inout Message, _ ticket: UInt64) {
         let isOwnTopic = ReservedTopics.isBrokerStatistic(message.topicName)

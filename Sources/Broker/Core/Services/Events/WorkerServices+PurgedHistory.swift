@@ -20,7 +20,11 @@ extension WorkerServices {
     private func forgetHistory(of tenant: TenantName) {
         events.history.forget(tenant)
         events.refusals.forget(tenant)
-        guard let slot = tenants.slot(of: tenant) else { return }
+        // The first worker serves the node's history of traffic, so it must know of the purge.
+        let needsSlot = address.worker == WorkerIndex(0) && tenants.hasRoom(for: tenant)
+        guard let slot = needsSlot ? tenants.register(tenant) : tenants.slot(of: tenant) else {
+            return
+        }
         events.recentClients.forget(slot)
         tenants.topics.resetCounters(of: slot)
         let (counts, now) = (lifetimeCounts(of: slot), wallTime)

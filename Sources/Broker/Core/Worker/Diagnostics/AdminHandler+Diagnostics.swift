@@ -65,15 +65,22 @@ extension AdminHandler {
         case .tenantMetrics(let name): finish(.tenantMetrics(metrics(of: name)))
         case .usagePage(let start, let limit):
             finish(.usagePage(services.usagePage(from: start, limit: limit)))
-        case .tenantHistory(let name, let time):
-            let journal = services.port.journal(.tenantSamples)
-            finish(.entries(TenantSample.history(of: name, from: time, in: journal)))
+        case .tenantHistory(let name, let time): finish(history(of: name, from: time))
         case .journal(let topic, let time):
             guard let journal = services.port.journal(topic) else {
                 return respond(ticket, .refused(.starting))
             }
             finish(.entries(journal.entries(from: time)))
         }
+    }
+
+    /// Omits the samples of a purged tenant of that name.
+    private func history(of name: TenantName, from time: UInt64) -> DiagnosticResponse.Outcome {
+        let slot = services.tenants.slot(of: name)
+        let renewal = slot.flatMap { services.events.usage.renewal(of: $0) }
+        let start = max(time, renewal?.milliseconds ?? 0)
+        let journal = services.port.journal(.tenantSamples)
+        return .entries(TenantSample.history(of: name, from: start, in: journal))
     }
 
     private func recentClients(of tenant: TenantName?) -> DiagnosticResponse.Outcome {
