@@ -255,7 +255,7 @@ enum TenantEndpoint {
     private static func requireNoDefinitions(
         of name: TenantName, in stored: StoredConfiguration
     ) throws(Problem) {
-        let left = stored.definitions.map(\.record).filter { $0.tenant == name }
+        let left = stored.definitions.map(\.record).filter { $0.owningTenant == name }
         guard !left.isEmpty else { return }
         let steps = [(false, "first delete"), (true, "wait for the deletion of")].compactMap {
             isDeleted, step -> String? in
@@ -310,7 +310,8 @@ enum TenantEndpoint {
 
     private static func describe(_ data: TenantData) -> [String] {
         labels([
-            "persistent sessions": data.sessions, "groups with queued messages": data.backlogs,
+            "persistent sessions": data.sessions,
+            "groups or sinks with queued messages": data.backlogs,
             "retained messages": data.retainedMessages, "delayed messages": data.delayedMessages,
         ])
     }

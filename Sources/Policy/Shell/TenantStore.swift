@@ -68,6 +68,15 @@ package final class TenantStore: Sendable {
         for (name, isDeleted) in changes { table.withLock { $0.setDeleted(isDeleted, for: name) } }
     }
 
+    /// Increases the epoch without changing a setting. The loops then also review the sinks for all
+    /// tenants, for which they need no check of their own in each turn.
+    func announceSinks() {
+        table.withLock { table in
+            table.advanceEpoch()
+            publish(table.epoch, for: .standard)
+        }
+    }
+
     private func publish(_ epoch: UInt64, for tenant: TenantName?) {
         log.withLock { $0.add(epoch, for: tenant) }
         published.publish(0, epoch)

@@ -30,7 +30,14 @@ package struct InsertBarrier {
         return try askAllWorkers(until: deadline)
     }
 
-    private func askAllWorkers(until deadline: Instant) throws(QueueError) -> Bool {
+    /// Waits only until the revision is in force on every worker. Returns false at the deadline.
+    func waitForRevision(until deadline: Instant) throws(QueueError) -> Bool {
+        try askAllWorkers(until: deadline, awaitsInserts: false)
+    }
+
+    private func askAllWorkers(until deadline: Instant, awaitsInserts: Bool = true)
+        throws(QueueError) -> Bool
+    {
         let channel = queue.channel
         let start = channel.now
         var open = try channel.nodes().map { WorkerAddress(node: $0.node, worker: WorkerIndex(0)) }
@@ -38,7 +45,7 @@ package struct InsertBarrier {
             guard !isStopping() else { throw QueueError(.refused(.stopped)) }
             let live = try channel.nodes().filter { $0.state != .down }.map(\.node)
             let asked = open.filter { live.contains($0.node) }
-            let age = channel.now.nanoseconds(since: start)
+            let age = awaitsInserts ? channel.now.nanoseconds(since: start) : .max
             let numbers = asked.map {
                 channel.send(
                     queue.request(question(to: $0.worker, ageNanoseconds: age)),

@@ -35,6 +35,7 @@ final class PublishRouter {
     // Routes and order.
     var routing: RouteResolver
     var routeLease: RouteLease
+    var allTenantsSinks = AllTenantsSinks()
     var lines = PublishLines()
     var departures = Departures()
     var retained: RetainedSequencer
@@ -96,5 +97,6 @@ final class PublishRouter {
         direct = DirectRouter(services, deliverer.direct)
         direct.router = self
         client.splitter = self
+        adoptSinks(isCurrent: false)
     }
 }

@@ -73,7 +73,9 @@ package final class LocalRouteRanges {
     }
 
     /// Writes the receivers of filters that were just found. Returns false if there are too many.
-    func writeReceivers(of filters: [MatchedFilter], into writer: inout ByteWriter) -> Bool {
+    func writeReceivers(of filters: ArraySlice<MatchedFilter>, into writer: inout ByteWriter)
+        -> Bool
+    {
         for filter in filters {
             guard let index = numbers.firstIndex(of: filter.range),
                 machines[index].table.emit(filter, into: &writer)
@@ -101,6 +103,7 @@ extension RouteCache {
         // For the usual one or two filters, `removeAll` takes several times as long.
         while !matched.isEmpty { matched.removeLast() }
         guard ranges.findFilters(tenantName, topic, into: &matched) else { return nil }
+        if !common.receivers.isEmpty { matchCommonReceivers(topic) }
         metrics.responses += 1
         guard let plan = sharedPlan(ranges) else { return nil }
         plan.retain()
@@ -117,12 +120,13 @@ extension RouteCache {
     private mutating func sharedPlan(_ ranges: LocalRouteRanges) -> RoutePlan? {
         if let known = matched.withUnsafeBytes({ shared.find($0) }) { return known }
         responseWriter.removeAll()
-        guard ranges.writeReceivers(of: matched, into: &responseWriter) else { return nil }
+        guard ranges.writeReceivers(of: matchedInRanges, into: &responseWriter) else { return nil }
         var draft = PlanDraft()
         let isReadable = responseWriter.withSpan {
             draft.merge($0, ByteRange(offset: 0, count: $0.byteCount))
         }
         invariant(isReadable, "cannot parse the receivers of matched filters \(matched)")
+        addMatchedCommonReceivers(to: &draft)
         makeRoomForShared()
         let position = matched.withUnsafeBytes { hasher.hash($0, salt: metrics.responses) }
         draft.spreadTurns(position)

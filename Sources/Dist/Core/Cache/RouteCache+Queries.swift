@@ -271,6 +271,7 @@ extension RouteCache {
         } else {
             isLastPlanOutdated = !removed.patches.isEmpty
         }
+        if !common.receivers.isEmpty { addCommonReceivers(of: topic(entry), to: &removed.draft) }
         setPlan(entry, &removed.draft)
         setChecked(entry)
         return .done

@@ -121,6 +121,8 @@ package struct RouteCache: ~Copyable {
     var shared: SharedPlans
     var admission: AdmissionFilter
     var matched: [MatchedFilter] = []
+    /// The revision keeps a shared plan of earlier receivers from being found.
+    var common: (receivers: [CommonReceiver], revision: UInt32) = ([], 0)
     var responseWriter = ByteWriter(capacity: 256)
     var interned: InternedPlans
     var queries = QueryTable()

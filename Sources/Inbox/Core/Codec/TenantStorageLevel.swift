@@ -11,6 +11,10 @@ package enum TenantStorageLevel: UInt8, Sendable {
     /// No queue accepts messages.
     case beyondLimit = 2
 
+    /// The level for a queue whose reader fetches its messages. It never counts as connected, and
+    /// would otherwise be closed at the limit although it is being read.
+    package var forFetchedQueue: TenantStorageLevel { self == .atLimit ? .withinLimit : self }
+
     /// Decodes the two lowest bits.
     init(bits: UInt8) { self = TenantStorageLevel(rawValue: bits & 3) ?? .beyondLimit }
 }

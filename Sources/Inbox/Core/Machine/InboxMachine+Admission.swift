@@ -324,7 +324,10 @@ extension InboxMachine {
         progress.oldestSequence = queue.oldestSequence ?? .max
         progress.newestSequence = session.pointee.nextSequence - 1
         progress.consumed = progress.newestSequence - UInt64(queue.messages)
-        let capacity = capacity(index, backlogBytesMax: query.backlogBytesMax, query.tenantLevel)
+        let storage =
+            session.pointee.role.livesWithTenant
+            ? query.tenantLevel.forFetchedQueue : query.tenantLevel
+        let capacity = capacity(index, backlogBytesMax: query.backlogBytesMax, storage)
         guard session.pointee.hasConnectedSubscriber, !session.pointee.role.delaysOnlyWhenFull
         else {
             if capacity.isExceeded(queue) { progress.state = .full }

@@ -18,7 +18,9 @@ package struct StoredConnector: StoredRecord {
 
     package static let kind = StoredKind.connector
     package static let partitionsMax = 64
-    private static let allTenantsText = "*"
+    fileprivate static let allTenantsText = "*"
+    /// The position of the tenant in `value`.
+    fileprivate static let tenantOffset = 18
     private static let definitionBytesMax = 1 << 20
 
     package let role: Role
@@ -119,9 +121,9 @@ package struct StoredConnector: StoredRecord {
     package init?(key: StoredKey, value: [UInt8]) {
         let parts = String(decoding: key.name, as: UTF8.self).split(separator: "/")
         guard parts.count == 2, let role = Role(rawValue: String(parts[0])),
-            let end = value.dropFirst(18).firstIndex(of: 0)
+            let end = value.dropFirst(Self.tenantOffset).firstIndex(of: 0)
         else { return nil }
-        let text = String(decoding: value[18..<end], as: UTF8.self)
+        let text = String(decoding: value[Self.tenantOffset..<end], as: UTF8.self)
         let (tenant, rest) = (TenantName(text), Array(value[(end + 1)...]))
         let isForAll = role == .sink && text == Self.allTenantsText
         let routes = isForAll ? rest.withRawSpan({ try? AllTenantsRoutes($0) }) : nil
@@ -158,5 +160,22 @@ extension StoredChange {
     package var storesSinkForAllTenants: Bool {
         guard key.kind == .connector, let value else { return false }
         return StoredConnector(key: key, value: value)?.allTenants != nil
+    }
+}
+
+extension StoredConfiguration {
+    /// Without tombstones.
+    package var sinksForAllTenants: [StoredConnector] {
+        var sinks: [StoredConnector] = []
+        self[.connector].scan(from: []) { pair in
+            // Every worker asks after each change, so the other records are not decoded.
+            let tenant = pair.recordValue.dropFirst(StoredConnector.tenantOffset)
+            guard tenant.starts(with: StoredConnector.allTenantsText.utf8) else { return true }
+            if let sink = Versioned<StoredConnector>(pair)?.record, !sink.isDeleted {
+                sinks.append(sink)
+            }
+            return true
+        }
+        return sinks
     }
 }

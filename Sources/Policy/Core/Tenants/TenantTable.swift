@@ -71,6 +71,8 @@ package struct TenantTable: Sendable {
         Set(configured.keys).union(stored.keys).union([.standard]).sorted()
     }
 
+    mutating func advanceEpoch() { epoch += 1 }
+
     /// Replaces the layers that come from the configuration. If nothing changed, the epoch stays
     /// the same, so that the loops do not refresh every tenant needlessly.
     package mutating func configure(

@@ -20,6 +20,10 @@ package final class ConfigurationStore: Sendable {
         var configuration: StoredConfiguration
         var isCurrent: Bool
         var rules = StoredRuleTables()
+
+        func hasOtherSinks(than old: View) -> Bool {
+            configuration.revision(of: .connector) != old.configuration.revision(of: .connector)
+        }
     }
 
     private struct State {
@@ -204,6 +208,8 @@ package final class ConfigurationStore: Sendable {
             let old = state.view
             state.view = view
             state.view.isCurrent = view.isCurrent || old.isCurrent
+            // Under the lock, so that no loop becomes ready before it can notice the sinks.
+            if view.hasOtherSinks(than: old) { tenants.announceSinks() }
             let resumed = state.waiters.filter { $0.revision <= revision }
             state.waiters.removeAll { $0.revision <= revision }
             return (old, resumed, state.wakeLoops)
@@ -220,9 +226,9 @@ package final class ConfigurationStore: Sendable {
             // No client loses access, but the loops must notice the end of a purge.
             recordRestriction(of: [], named: [])
         }
-        if isRestricted || before[.tenant] != after[.tenant] || view.isCurrent && !old.isCurrent {
-            wakeLoops()
-        }
+        let hasChanged =
+            isRestricted || before[.tenant] != after[.tenant] || view.hasOtherSinks(than: old)
+        if hasChanged || view.isCurrent && !old.isCurrent { wakeLoops() }
         for waiter in resumed { waiter.resume() }
     }
 }

@@ -56,8 +56,6 @@ package enum QueueStep: Equatable {
 package typealias StoredDefinition = (record: any ManagedDefinition, revision: UInt64)
 
 extension ManagedDefinition {
-    package var tenant: TenantName? { owningTenant }
-
     /// The record that has this one's key now.
     package func stored(in configuration: StoredConfiguration) -> StoredDefinition? {
         let stored: Versioned<Self>? = configuration.record(key)

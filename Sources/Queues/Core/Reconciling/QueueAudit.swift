@@ -66,9 +66,7 @@ package struct QueueAudit: Procedure {
 
     private func corrections(_ configuration: StoredConfiguration) -> [NodeRequest] {
         let defined = Set(configuration.definitions.flatMap(\.record.managedQueues))
-        let sinks = configuration.connectors.map(\.record).filter {
-            $0.allTenants != nil && !$0.isDeleted
-        }
+        let sinks = configuration.sinksForAllTenants
         let inAnyTenant = Set(sinks.flatMap { [$0.tenantQueueID, $0.tenantLettersID] })
         var isDeleted: [AdminSessionName: Bool] = [:]
         var requests: [NodeRequest] = []

@@ -29,6 +29,7 @@ extension ConnectionHandler {
     @inline(never)
     private func adoptSettings() {
         let changed = services.tenants.refreshSettings()
+        router.reviewSinks()
         guard !changed.isEmpty else { return }
         for tenant in changed { services.isolation.settingsChanged(of: tenant) }
         // If a sweep is in progress, restart it so that it covers both changes.

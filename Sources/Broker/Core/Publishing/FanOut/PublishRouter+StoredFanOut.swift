@@ -57,14 +57,17 @@ extension PublishRouter {
                 dropBeforeReceivers(.diskFull, message, 1)
                 continue
             }
+            var terms = insertTerms(message.tenant, progress)
+                .forSink(receiver, canHoldPublisher: progress.origin.canBeHeld(services.sessions))
+            if receiver.incarnation == 0, QueueRole(id).livesWithTenant {
+                guard let own = allTenantsSinks.terms(terms, forQueue: id) else { continue }
+                terms = own
+            }
             services.metrics.storedOut &+= 1
             inserts.begin(
                 tenant: services.tenants.name(of: message.tenant),
                 source: progress.origin.outboxSource,
-                expiry: message.remainingSeconds(services.messageTime),
-                terms: insertTerms(message.tenant, progress)
-                    .forSink(
-                        receiver, canHoldPublisher: progress.origin.canBeHeld(services.sessions)))
+                expiry: message.remainingSeconds(services.messageTime), terms: terms)
             inserts.add(receiver, DeliveryOptions(qos: 1), message, by: client)
             inserts.forEach {
                 propose($0, message.tenant, &progress, returning: nil, round: nil)

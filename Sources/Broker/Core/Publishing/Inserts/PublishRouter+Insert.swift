@@ -342,7 +342,7 @@ extension PublishRouter {
             services.record(task.tenant, []) {
                 .dist(
                     .deliverError(
-                        receiver: String(decoding: task.receivers[0], as: UTF8.self),
+                        receiver: WorkerServices.recordedName(of: task.receivers[0]),
                         messages: task.receivers.count,
                         reason: "\(outcome.reasonCode)"))
             }

@@ -88,7 +88,9 @@ extension PublishRouter {
             CoverageMark.outboxAwaitsVersion.reach()
             return putBack(task)
         }
-        guard let tenant = services.tenants.register(name) else { return putBack(task) }
+        guard knowsAllSinks(), let tenant = services.tenants.register(name) else {
+            return putBack(task)
+        }
         if let command = DelayCommand(outboxEntry: ready.record) {
             return store(command, tenant, for: task)
         }

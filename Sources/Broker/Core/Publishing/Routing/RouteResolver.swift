@@ -71,6 +71,10 @@ struct RouteResolver: ~Copyable {
 
     mutating func clearCache() { cache.invalidateAll() }
 
+    mutating func setCommonReceivers(_ receivers: [CommonReceiver]) {
+        cache.setCommonReceivers(receivers)
+    }
+
     /// Switches between plans that local patches keep current, and plans from other nodes.
     mutating func setQueriesLeaders(_ queriesLeaders: Bool, _ client: RangeClient) {
         guard queriesLeaders != client.queriesLeadersForRoutes else { return }

@@ -54,8 +54,7 @@ extension AdminHandler {
             isSent = report(of: index, request, ticket) { hasInserts(olderThan: age) }
         case .purgeState(let index, let age, let revision):
             isSent = report(of: index, request, ticket) {
-                (services.options.configurationStore?.snapshot.revision ?? 0) < revision
-                    || hasInserts(olderThan: age)
+                !hasAdopted(revision) || hasInserts(olderThan: age)
                     || hasCommands(in: .retain, olderThan: age)
             }
         case .report: respond(ticket, .bytes(services.port.connectorReport(of: queue.clientID)))
@@ -88,6 +87,15 @@ extension AdminHandler {
             return pass(request, to: index, ticket)
         }
         respond(ticket, .bytes([state.rawValue]))
+        return true
+    }
+
+    /// Whether a revision of the configuration is in force, also for the next plan of this worker.
+    private func hasAdopted(_ revision: UInt64) -> Bool {
+        guard services.options.configurationStore?.snapshot.revision ?? 0 >= revision else {
+            return false
+        }
+        worker.router.reviewSinks()
         return true
     }
 

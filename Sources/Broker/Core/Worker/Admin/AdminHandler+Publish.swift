@@ -35,6 +35,10 @@ extension AdminHandler {
             let now = services.now
             services.input.wakeUps.recordRoundTrip(of: WakeUpPolicy.apiIndex, at: now)
         }
+        // Only events are published so early, and they are repeated.
+        if !worker.router.knowsAllSinks(), publish.isSystem, publish.message.qos != .atMostOnce {
+            return refuse(.starting)
+        }
         guard admitsData(of: publish.tenant) else { return refuse(.tenantUnknown) }
         // A draining node still publishes the events about the clients that it disconnects.
         if services.isDraining, !publish.isSystem { return refuse(.stopped) }
