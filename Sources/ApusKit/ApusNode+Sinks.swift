@@ -1,3 +1,4 @@
+import Policy
 import Queues
 import SinkRuntime
 
@@ -35,6 +36,22 @@ extension ApusNode {
     @discardableResult
     public func purgeDeadLetters(of name: String) async throws -> Int {
         try await administer { try $0.deadLetters(of: $0.record(name)).purge() }
+    }
+
+    /// Queues one tenant's dead letters in a sink for all tenants again. Returns their number.
+    /// - Throws: `Failure`.
+    @discardableResult
+    public func replayDeadLetters(of name: String, tenant: TenantName) async throws -> Int {
+        try await administer {
+            try $0.deadLetters(of: $0.record(name), tenant: tenant).replay(limit: .max).replayed
+        }
+    }
+
+    /// Deletes one tenant's dead letters in a sink for all tenants. Returns their number.
+    /// - Throws: `Failure`.
+    @discardableResult
+    public func purgeDeadLetters(of name: String, tenant: TenantName) async throws -> Int {
+        try await administer { try $0.deadLetters(of: $0.record(name), tenant: tenant).purge() }
     }
 
     /// Resumes the sinks, sources and webhooks that `apus restore` has paused, as

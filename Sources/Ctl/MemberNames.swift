@@ -234,7 +234,7 @@ extension ConnectorStatusBody: NamedMembers {
         \.progress.fields.lastErrorAt: "lastErrorAt",
         \.progress.fields.lastConfirmedAt: "lastConfirmedAt", \.deadLetters: "deadLetters",
         \.deadLetterBytes: "deadLetterBytes", \.partitions: "partitions", \.warnings: "warnings",
-        \.definition: "definition",
+        \.definition: "definition", \.deadLetterTenants: "deadLetterTenants",
     ] }
 }
 

@@ -17,6 +17,7 @@ package struct ConnectorStatusBody: ResponseBody {
     package let partitions: [ConnectorPartitionBody]
     package var warnings: [String]?
     package var definition: JSONValue?
+    package var deadLetterTenants: [String]?
 
     package init(_ status: ConnectorStatus, in stored: StoredConfiguration, now: WallTime) {
         let record = status.record

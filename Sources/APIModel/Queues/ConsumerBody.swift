@@ -17,7 +17,7 @@ package struct ConsumerBody: ResponseBody {
 
     package init(_ consumer: Consumer) {
         kind = consumer.id.kind.rawValue
-        tenant = consumer.id.tenant.text
+        tenant = consumer.tenantText
         name = consumer.id.name
         group = consumer.declaredName
         stream = consumer.id.stream

@@ -40,6 +40,7 @@ enum SinkConsumers {
         -> Consumer
     {
         var sink = Consumer(Consumer.ID(.sink, status.record.name, in: status.record.homeTenant))
+        sink.servesAllTenants = status.record.tenant == nil
         let queues = status.partitions.map(\.queue)
         let reports = status.partitions.map(\.report)
         if status.deadLetters.isBacklogKnown { sink.deadLetters = status.deadLetters.messages }

@@ -3,6 +3,7 @@ import Admin
 import Base
 import MQTT
 import NodeAPI
+import Policy
 import Queues
 import SinkRuntime
 import Sinks
@@ -14,7 +15,8 @@ enum SinkPrediction {
         -> [Finding]
     {
         let all = query.sink.map { [$0] } ?? request.configurationStore.snapshot.connectors
-        let matching = all.filter { $0.record.tenant == query.receiver.tenant }.compactMap {
+        let tenant = query.receiver.tenant
+        let matching = all.filter { [nil, tenant].contains($0.record.tenant) }.compactMap {
             stored in
             (try? ConnectorDefinition(stored.record).sink).map { (stored: stored, sink: $0) }
         }.filter { $0.sink.topics.contains { matches($0, query.topic) } }
@@ -23,12 +25,18 @@ enum SinkPrediction {
             return text.map { [Finding("noSubscription", .prevents, $0)] } ?? []
         }
         let statuses = try await SinkEndpoint(role: .sink).run(request) {
-            try $0.status(of: matching.map(\.stored))
+            try $0.status(of: matching.map(\.stored), tenant: tenant)
         }
         return zip(statuses, matching.map(\.sink)).flatMap { status, sink in
-            let partition = status.partitions[status.record.partition(of: query.topic)]
-            let full = sink.source == nil ? fullness(sink, partition, query) : []
-            return query.sink == nil ? full : describe(sink, status, partition, request) + full
+            let number =
+                sink.tenant == nil
+                ? status.record.partition(ofTenant: tenant)
+                : status.record.partition(of: query.topic)
+            let partition = status.partitions[number]
+            let isHidden = sink.tenant == nil && request.caller.tenant != nil
+            let full = sink.source == nil ? fullness(sink, partition, query, isHidden) : []
+            guard query.sink != nil else { return full }
+            return describe(sink, status, partition, tenant, now: request.wallTime) + full
         }
     }
 
@@ -37,13 +45,18 @@ enum SinkPrediction {
         return TopicMatch.matches(filter: filter.span.bytes, topic: topic.span.bytes)
     }
 
+    /// `isHidden` is set if the caller may not learn of the sink.
     private static func fullness(
-        _ sink: SinkDefinition, _ partition: ConnectorStatus.Partition, _ query: WhyQuery
+        _ sink: SinkDefinition, _ partition: ConnectorStatus.Partition, _ query: WhyQuery,
+        _ isHidden: Bool
     ) -> [Finding] {
         // Without a size, assume one like those in the queue.
         let usual = partition.queue.bytes / max(partition.queue.messages, 1)
         guard partition.queue.isFull(adding: max(query.payloadBytes, usual)) else { return [] }
-        let text = "The queue of sink '\(sink.name)' is full (queueBytes)"
+        let text =
+            isHidden
+            ? "The tenant's queue for the platform is full"
+            : "The queue of sink '\(sink.name)' is full (queueBytes)"
         guard sink.whenFull == .refuse else {
             return [Finding("sinkFull", .none, text + ", and drops its oldest messages.")]
         }
@@ -56,10 +69,10 @@ enum SinkPrediction {
 
     private static func describe(
         _ sink: SinkDefinition, _ status: ConnectorStatus, _ partition: ConnectorStatus.Partition,
-        _ request: AdminRequest
+        _ tenant: TenantName, now: WallTime
     ) -> [Finding] {
         let (report, queue) = (partition.report, partition.queue)
-        let age = queue.ageSeconds(at: request.wallTime)
+        let age = queue.ageSeconds(at: now)
         var text = "Sink '\(sink.name)' matches. The topic's partition is \(report.state)"
         text += partition.owner.map { " on node \($0)." } ?? "."
         if queue.messages > 0 { text += " Its backlog is \(queue.messages), and \(age) s old." }
@@ -79,7 +92,8 @@ enum SinkPrediction {
             findings.append(Finding("sinkCondition", .mayPrevent, text))
         }
         if status.deadLetters.messages > 0 {
-            let text = "It has dead letters. See 'apus ctl sinks dead-letters \(sink.name)'."
+            let target = sink.name + (sink.tenant == nil ? " --tenant \(tenant)" : "")
+            let text = "It has dead letters. See 'apus ctl sinks dead-letters \(target)'."
             findings.append(Finding("sinkDeadLetters", .none, text))
         }
         return findings

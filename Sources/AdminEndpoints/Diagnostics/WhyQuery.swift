@@ -37,7 +37,10 @@ struct WhyQuery: Sendable {
         let sink = try request.query("sink").map { name throws(Problem) in
             try SinkEndpoint(role: .sink).find(name, request)
         }
-        let tenant = try request.tenant(named: sink?.record.tenant?.text ?? request.query("tenant"))
+        let ofSink = try sink.flatMap { stored throws(Problem) in
+            try SinkEndpoint.queueTenant(of: stored.record, request) ?? stored.record.tenant
+        }
+        let tenant = try ofSink ?? request.tenant()
         let named = try Self.name("client", request)
         guard (named == nil) != (sink == nil) else {
             throw .badRequest("queryInvalid", "either 'client' or 'sink' is required")
@@ -46,8 +49,10 @@ struct WhyQuery: Sendable {
         if topic.isEmpty, sink != nil || request.query("publisher") != nil {
             throw .badRequest("queryInvalid", "'sink' and 'publisher' need a 'topic'")
         }
-        let queue = sink.map { $0.record.queues[$0.record.partition(of: topic)].clientID } ?? []
-        let client = named ?? Array(queue.dropFirst())
+        let queue = sink.map(\.record).map {
+            $0.tenant == nil ? $0.tenantQueueID : $0.queues[$0.partition(of: topic)].clientID
+        }
+        let client = named ?? Array(QueueRole.displayName(of: queue ?? []))
         self.sink = sink
         var search = AdminSearch()
         guard topic.isEmpty || search.requireSubscription(topic: topic) else {

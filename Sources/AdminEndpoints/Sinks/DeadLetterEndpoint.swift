@@ -17,14 +17,13 @@ struct DeadLetterEndpoint {
     var routes: [Route] {
         let all = ownerPath + "/dead-letters"
         let one = all + "/{id}"
-        let tenant = changeScope == .tenant ? "tenant" : ""
         return [
             Route("GET \(all)?tenant&limit&cursor", .viewer, .tenant, list),
-            Route("DELETE \(all)?\(tenant)", .admin, changeScope, purge),
-            Route("POST \(all)/replay?count&\(tenant)", .operator, changeScope, replay),
+            Route("DELETE \(all)?tenant", .admin, changeScope, purge),
+            Route("POST \(all)/replay?count&tenant", .operator, changeScope, replay),
             Route("GET \(one)?tenant", .viewer, .tenant, showLetter),
-            Route("DELETE \(one)?\(tenant)", .admin, changeScope, deleteLetter),
-            Route("POST \(one)/replay?\(tenant)", .operator, changeScope, replayLetter),
+            Route("DELETE \(one)?tenant", .admin, changeScope, deleteLetter),
+            Route("POST \(one)/replay?tenant", .operator, changeScope, replayLetter),
         ]
     }
 

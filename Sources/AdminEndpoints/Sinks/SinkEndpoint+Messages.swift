@@ -3,6 +3,7 @@ import Admin
 import Base
 import MQTT
 import NodeAPI
+import Policy
 import Queues
 import SinkRuntime
 import Sinks
@@ -14,10 +15,15 @@ extension SinkEndpoint {
         let stored = try find(request.parameters[0], request)
         let last = stored.record.partitions - 1
         let partition = try request.number("partition", 0...last)
-        guard partition != nil || last == 0 else {
+        let tenant = try Self.queueTenant(of: stored.record, request)
+        let own = tenant.map(stored.record.partition(ofTenant:))
+        if let own, let partition, own != partition {
+            throw .badRequest("queryInvalid", "'partition' is \(own) for this tenant; omit it")
+        }
+        guard let number = own ?? partition ?? (last == 0 ? 0 : nil) else {
             throw .badRequest("queryInvalid", "'partition' is required, and must be 0 to \(last)")
         }
-        try await run(request) { try $0.skip(stored, partition: partition ?? 0) }
+        try await run(request) { try $0.skip(stored, partition: number, tenant: tenant) }
         return .nothing
     }
 
@@ -33,6 +39,7 @@ extension SinkEndpoint {
         }
         guard let qos = QoS(rawValue: sample.qos ?? 1) else { throw .member("qos", "0, 1 or 2") }
         (message.qos, message.retain, message.time) = (qos, sample.retain == true, request.wallTime)
+        message.tenant = try request.tenantOrCluster()
         message.clientID = Array((sample.clientID ?? "sample").utf8)
         for pair in sample.userProperties ?? [] {
             let (name, value) = (Array((pair.name ?? "").utf8), Array((pair.value ?? "").utf8))

@@ -1,6 +1,7 @@
 import APIModel
 import Admin
 import Base
+import Inbox
 import JSONCoding
 import Policy
 import Queues
@@ -10,16 +11,22 @@ import Sinks
 /// Endpoints for sinks, and the same for sources.
 ///
 /// A definition chooses where the nodes connect to and which secret they send, so only an
-/// administrator of the whole cluster reads or changes it. A tenant's keys may read the status.
+/// administrator of the whole cluster reads or changes it. A tenant's keys may read the status
+/// of its own sinks, but not that of a sink for all tenants.
 struct SinkEndpoint {
     static let routes = StoredConnector.Role.allCases.flatMap { SinkEndpoint(role: $0).routes }
+
+    /// How many of the tenants with dead letters a status names.
+    private static let tenantsShownMax = 100
 
     let role: StoredConnector.Role
 
     private var routes: [Route] {
         let one = "/api/v1/\(role)s/{name}"
         let letters = DeadLetterEndpoint(ownerPath: one, changeScope: .cluster) {
-            request throws(Problem) in .connector(try find(request.parameters[0], request).record)
+            request throws(Problem) in
+            let record = try find(request.parameters[0], request).record
+            return .connector(record, tenant: try Self.queueTenant(of: record, request))
         }
         let common =
             [
@@ -33,8 +40,8 @@ struct SinkEndpoint {
             ] + letters.routes
         guard role == .sink else { return common }
         return common + [
-            Route("POST \(one)/skip?partition", .admin, .cluster, skip),
-            Route("POST \(one)/test", .admin, .cluster, test),
+            Route("POST \(one)/skip?partition&tenant", .admin, .cluster, skip),
+            Route("POST \(one)/test?tenant", .admin, .cluster, test),
         ]
     }
 
@@ -43,10 +50,25 @@ struct SinkEndpoint {
     {
         let tenant = try request.tenantOrCluster()
         guard let found = try request.storedConfiguration().connector(role, name),
-            tenant == nil || tenant == found.record.tenant
+            found.record.tenant.map({ tenant == nil || tenant == $0 })
+                ?? (request.caller.tenant == nil)
         else { throw .notFound("\(role) '\(name)'") }
         if let tenant = found.record.tenant { request.audit.note(tenant) }
         return found
+    }
+
+    /// The tenant whose queue a request means in a sink for all tenants. Nil for any other record.
+    static func queueTenant(of record: StoredConnector, _ request: AdminRequest) throws(Problem)
+        -> TenantName?
+    {
+        guard record.tenant == nil else { return nil }
+        guard request.query("tenant") != nil else {
+            throw .badRequest(
+                "queryInvalid",
+                "'tenant' is required, because \(record.subject) has a queue and dead letters for "
+                    + "each tenant; add tenant=NAME or --tenant NAME")
+        }
+        return try request.tenant()
     }
 
     func run<Value: Sendable>(
@@ -91,7 +113,16 @@ struct SinkEndpoint {
     {
         let stored = try find(request.parameters[0], request)
         let status = try await run(request) { try $0.status(of: [stored])[0] }
-        return .versioned(body(status, request), status.revision)
+        var result = body(status, request)
+        if stored.record.tenant == nil, status.deadLetters.messages > 0 {
+            // The status is still of use while a range does not respond.
+            result.deadLetterTenants = try? await run(request) {
+                try TenantQueues(of: stored.record, $0.channel).backlogs(ofLetters: true)
+                    .sorted { $0.messages > $1.messages }.prefix(Self.tenantsShownMax)
+                    .map { String(decoding: $0.tenant, as: UTF8.self) }
+            }
+        }
+        return .versioned(result, status.revision)
     }
 
     private func history(_ request: AdminRequest) async throws(Problem) -> Output<

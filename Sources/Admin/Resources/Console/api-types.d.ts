@@ -99,7 +99,7 @@ declare namespace API {
     retried: number; dropped: number; deadLettered: number; filtered: number; lastError?: string;
     lastErrorAt?: number; lastConfirmedAt?: number; deadLetters: number; deadLetterBytes?: number;
     partitions: Array<ConnectorPartition>; warnings?: Array<string>;
-    definition?: Record<string, unknown>;
+    definition?: Record<string, unknown>; deadLetterTenants?: Array<string>;
   }
   interface Consumer {
     kind: "group" | "sink" | "reader" | "session"; tenant: string; name: string; group?: string;

@@ -1,5 +1,6 @@
 import Base
 import Policy
+import Sinks
 
 /// Something that reads messages, and how far behind it is. A figure that is not known is nil,
 /// never 0.
@@ -41,6 +42,8 @@ package struct Consumer: Sendable {
     }
 
     package let id: ID
+    /// Set for a sink for all tenants. The tenant in its `id` then has no meaning.
+    package var servesAllTenants = false
     /// The name of a declared group.
     package var declaredName: String?
     package var backlog: Int?
@@ -63,6 +66,8 @@ package struct Consumer: Sendable {
     package var progress: Progress?
 
     package init(_ id: ID) { self.id = id }
+
+    package var tenantText: String { servesAllTenants ? SinkDefinition.allTenants : id.tenant.text }
 
     package mutating func setOldest(_ time: WallTime?, now: WallTime) {
         oldestAgeSeconds = time.map { Int((now.milliseconds - min($0, now).milliseconds) / 1_000) }
