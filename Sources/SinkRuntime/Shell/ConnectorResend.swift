@@ -30,7 +30,8 @@ struct ConnectorResend {
         var outbound: [Int] = []
         var inbound = [(index: Int, message: SinkMessage)]()
         for (index, letter) in letters.enumerated() {
-            guard letter.message.clientID == record.inboundPublisher else {
+            // A sink for all tenants receives nothing, and a client can choose any such ID.
+            guard record.tenant != nil, letter.message.clientID == record.inboundPublisher else {
                 failures[index] = exclusion(of: message(of: letter))
                 if failures[index] == nil { outbound.append(index) }
                 continue

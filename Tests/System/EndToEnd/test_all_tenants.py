@@ -85,6 +85,7 @@ class DestinationTests(AllTenantsTest):
         self.assertCountEqual([(one.topic, one.payload.decode()) for one in received],
                               [(f"{tenant}/t/1", f"of {tenant}") for tenant in TENANTS] + [("a/t/1", "last")])
         self.expect(backlog=0, delivered=len(TENANTS) + 1)
+        self.assertIn(self.name, self.node.api("DELETE", "/tenants/backend?purge=true").json["detail"])
 
     def test_a_sink_of_one_tenant_reads_its_tenant(self) -> None:
         reader = self.subscriber(self.node, "out/#", user="a/reader")
@@ -138,6 +139,14 @@ class OperationTests(AllTenantsTest):
         self.ctl("sinks", "dead-letters", self.name, "--tenant", "a", "--replay")
         self.expect(backlog=0, deadLetters=1, deadLetterTenants=["default"])
         self.assertEqual([(one["tenant"], one["payload"]) for one in web.members()], [("a", "bad of a")])
+
+    def test_a_client_named_like_the_sink_is_replayed_in_its_own_tenant(self) -> None:
+        web = self.serve_with_letters()
+        self.assertEqual(self.connect(self.node, f"$sink/{self.name}", user="a/device").publish("t/1", "bad"), 0)
+        self.expect(deadLetters=1)
+        self.node.api("PUT", self.path, {"tenant": "*", "topics": ["t/#"], "http": {"url": web.url}})
+        self.ctl("sinks", "dead-letters", self.name, "--tenant", "a", "--replay")
+        self.assertEqual([one["tenant"] for one in wait_until(web.members)], ["a"])
 
     def test_why_and_skip_concern_one_tenant(self) -> None:
         web = running(self, Web())
