@@ -346,6 +346,25 @@ class ClusterConsoleTests(ConsoleTest):
         browser.click("Delete")
         browser.expect("There is no sink.")
 
+    def test_a_sink_for_all_tenants_leads_to_the_dead_letters_of_each(self) -> None:
+        self.addCleanup(self.node.api, "DELETE", "/sinks/everybody?purge=true")
+        browser = self.open("Sinks and sources")
+        browser.click("Add sink")
+        browser.choose(kind="Another topic")
+        browser.fill(name="everybody", tenant="*", topics="relay",
+                     **{"republish.topic": "${tenant}/${payload.to}", "republish.tenant": "default"})
+        browser.click("Save")
+        browser.expect("all tenants", "table")
+        self.node.api("POST", "/publish", {"tenant": "north", "topic": "relay", "qos": 1, "payload": MARKUP_PAYLOAD})
+        browser.click("everybody")
+        browser.expect("There are no dead letters.")
+        browser.click("north")
+        browser.expect(MARKUP_PAYLOAD)
+        self.screenshots("sink-for-all-tenants")
+        browser.click("Purge")
+        browser.click("Purge")
+        browser.expect("There are no dead letters.")
+
     def test_a_ban_is_added_and_lifted(self):
         browser = self.open("Bans")
         browser.click("Add ban")
