@@ -251,11 +251,18 @@ enum TenantEndpoint {
         return await request.complete(purge, revision: applied.revision, warnings: warnings)
     }
 
-    /// Names everything that a purge does not delete, so that one refusal is enough.
+    /// Names everything that a purge does not delete, so that one refusal is enough. A sink
+    /// that republishes in the tenant would stop for all tenants.
     private static func requireNoDefinitions(
         of name: TenantName, in stored: StoredConfiguration
     ) throws(Problem) {
-        let left = stored.definitions.map(\.record).filter { $0.owningTenant == name }
+        func publishesInTenant(_ record: any ManagedDefinition) -> Bool {
+            (record as? StoredConnector).flatMap { try? ConnectorDefinition($0) }?.targetTenant
+                == name
+        }
+        let left = stored.definitions.map(\.record).filter {
+            $0.owningTenant == name || $0.owningTenant == nil && publishesInTenant($0)
+        }
         guard !left.isEmpty else { return }
         let steps = [(false, "first delete"), (true, "wait for the deletion of")].compactMap {
             isDeleted, step -> String? in

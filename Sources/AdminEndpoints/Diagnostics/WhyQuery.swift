@@ -40,7 +40,7 @@ struct WhyQuery: Sendable {
         let ofSink = try sink.flatMap { stored throws(Problem) in
             try SinkEndpoint.queueTenant(of: stored.record, request) ?? stored.record.tenant
         }
-        let tenant = try ofSink ?? request.tenant()
+        let tenant = if let ofSink { ofSink } else { try request.tenant() }
         let named = try Self.name("client", request)
         guard (named == nil) != (sink == nil) else {
             throw .badRequest("queryInvalid", "either 'client' or 'sink' is required")
