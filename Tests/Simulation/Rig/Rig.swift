@@ -49,6 +49,8 @@ package final class Rig {
     let services: RigServices?
     /// Told of each failure code and disconnect that a `RigClient` sees.
     var observeRefusal: ((Refusal) -> Void)?
+    /// Told of each publish that has succeeded, with the topic that it has in the broker.
+    var observeAcceptance: ((RigClient, RigClient.Sending, String) -> Void)?
     /// The tenants that have had such a `RigClient`, which can lose messages with its connection.
     var tenantsWithCleanSubscribers: Set<TenantName> = []
     var tenantsWithWills: Set<TenantName> = []

@@ -35,10 +35,12 @@ package final class RigClient {
         var expirySeconds: UInt32?
         /// Where and when it was last sent. Nil if the client had no connection.
         var attempt: (worker: Int, time: Instant)?
+        /// When it was first sent, in the rig's milliseconds.
+        var sentAt = 0
     }
 
     /// Makes a message large without a long text. It is never valid UTF-8, and receivers remove it.
-    private static let paddingByte: UInt8 = 0xFF
+    static let paddingByte: UInt8 = 0xFF
 
     private let rig: Rig
     let tenant: TenantName
@@ -198,7 +200,7 @@ package final class RigClient {
         var message = Sending(
             topic: topic, payload: payload, qos: qos, isRetained: retain, padding: padding,
             expirySeconds: expirySeconds ?? (retain ? nil : traits.expirySeconds),
-            attempt: newAttempt)
+            attempt: newAttempt, sentAt: rig.milliseconds)
         if retain {
             message.number = retainedCounts[topic, default: 0]
             retainedCounts[topic] = message.number + 1
@@ -437,6 +439,9 @@ package final class RigClient {
             acknowledged[message.payload] = packet.reasonCode
             rig.deliveryChecker?.recordAcknowledged(message.payload, to: self)
             acknowledgedInOrder.append(message.payload)
+            if !packet.reasonCode.isFailure {
+                rig.observeAcceptance?(self, message, traits.fullTopic(message.topic))
+            }
             if message.isRetained, packet.reasonCode.isFailure {
                 refusedRetained[message.topic, default: []].insert(message.number)
             }

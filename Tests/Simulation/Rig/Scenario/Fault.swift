@@ -41,6 +41,10 @@ struct Fault: Equatable, CustomStringConvertible {
         case editSink, addSinkStream, removeSinkStream, replayLetters, editGroup, denyMember,
             denyTopic,
             changeLogins, quota
+        /// For `platform`. Without `importSink`, its sink exists before the load.
+        case importSink, changeFilters, pauseSink, replaceSink, platformOutage
+        /// `amount` chooses the customer, and whether the destination is down or slow meanwhile.
+        case floodSink, replaceCustomer
         /// `TenantOperator` carries these out in `tenant`. `amount` chooses among their variants.
         case changeMount, changeRule, ban, purgeQueue, deleteUser, deleteTenant
 
@@ -57,8 +61,17 @@ struct Fault: Equatable, CustomStringConvertible {
             case .denyCleanMembers: .sessions
             case .consumerStall, .editGroup, .denyMember: .groups
             case .denyTopic, .changeLogins, .quota: .fleet
+            case .importSink, .changeFilters, .pauseSink, .replaceSink, .platformOutage, .floodSink,
+                .replaceCustomer:
+                .platform
             default: nil
             }
+        }
+
+        /// Whether it waits until its workload's operator has finished the previous action.
+        var needsOperator: Bool {
+            ![.destinationOutage, .consumerStall, .platformOutage, .floodSink, .replaceCustomer]
+                .contains(self)
         }
 
         /// Whether it is a fault of nodes. No other kind may interrupt their service.

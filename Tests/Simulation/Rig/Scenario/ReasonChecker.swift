@@ -86,6 +86,7 @@ final class ReasonChecker {
         let isDisturbed = world.isDisturbed(since: world.now)
         let limitsQueues = limitsQueues(of: workload, since: world.now)
         if let workload, traitsExplain(refusal, in: workload) { return true }
+        if workload == .platform, platformExplains(refusal) { return true }
         // A DISCONNECT cannot be sent in the middle of a download.
         guard let code = refusal.code else {
             return isDisturbed || refusal.client.slowLink != nil && limitsQueues
@@ -133,6 +134,22 @@ final class ReasonChecker {
             || client.user == TenantOperator.firstUser && (follows(.ban) || follows(.deleteUser))
     }
 
+    private func platformExplains(_ refusal: Refusal) -> Bool {
+        guard refusal.code != .quotaExceeded else {
+            return scenario.has(.shortTenantQueues)
+                && refusal.client.tenant == PlatformWorkload.flooder
+        }
+        return (refusal.code == .notAuthorized || refusal.code == .packetIdentifierNotFound)
+            && isReplaced(refusal.client.tenant, since: world.now)
+    }
+
+    private func isReplaced(_ customer: TenantName, since time: Int) -> Bool {
+        world.isAffected(by: .replaceCustomer, since: time)
+            && scenario.faults.contains {
+                $0.kind == .replaceCustomer && PlatformWorkload.customer(of: $0) == customer
+            }
+    }
+
     // MARK: Drops
 
     /// Judges the drops since the last call.
@@ -168,6 +185,7 @@ final class ReasonChecker {
         if tenant == workload.tenant, traitsExplain(reason, in: workload, since: time) {
             return true
         }
+        if platformExplains(reason, of: tenant, workload, since: time) { return true }
         let isDisturbed = world.isDisturbed(since: time)
         let limitsQueues = limitsQueues(of: workload, since: time)
         switch reason {
@@ -237,6 +255,29 @@ final class ReasonChecker {
             .loopLate, .receiverRefused:
             return false
         }
+    }
+
+    /// `PlatformLedger` checks that these drops are not of messages that the sink is owed.
+    private func platformExplains(
+        _ reason: DropReason, of tenant: TenantName, _ workload: WorkloadKind, since time: Int
+    ) -> Bool {
+        guard workload == .platform || scenario.has(.takesAllTopics) else { return false }
+        if [.purged, .sessionClosed].contains(reason),
+            world.isAffected(by: .replaceSink, since: time)
+        {
+            return true
+        }
+        guard workload == .platform else {
+            return reason == .purged && world.isAffected(by: .deleteTenant, in: workload, since: time)
+        }
+        if reason == .overflow {
+            return scenario.has(.shortTenantQueues) && tenant == PlatformWorkload.flooder
+        }
+        let ofDeletion: [DropReason] = [
+            .purged, .sessionClosed, .channelError, .noSubPermission, .noPubPermission,
+            .willSuppressed,
+        ]
+        return ofDeletion.contains(reason) && isReplaced(tenant, since: time)
     }
 
     private func mayExpire(in workload: WorkloadKind, since time: Int) -> Bool {

@@ -15,6 +15,10 @@ package struct ScenarioDraw {
     private static let clientWorkloads: [WorkloadKind] = [
         .sessions, .sessions, .wills, .resubscribers, .expiry, .fresh,
     ]
+    /// A longer list would change the mark that each seed draws. Later marks are drawn with their
+    /// workloads.
+    private static let strikeMarks =
+        CoverageMark.allCases.prefix { $0 != .definitionConflict } + [.definitionConflict]
     private static let attemptsMax = 100_000
 
     private var random: SeededRandom
@@ -72,6 +76,8 @@ package struct ScenarioDraw {
         if scenario.has(.sensors) { draw(.sensorsAlone, [1], percent: 25) }
         if mayHaveTraits { scenario.drawTraits() }
         if mayHaveTraits { draw(.pacedWrites, [1], percent: 40) }
+        if mayHaveTraits || scenario.has(.restore) { scenario.drawPlatform() }
+        if mayHaveTraits || scenario.workloads.contains(.outages) { scenario.drawIdleSink() }
         scenario.faults.sort { $0.start < $1.start }
     }
 
@@ -277,7 +283,7 @@ package struct ScenarioDraw {
             guard [.crash, .powerLoss, .pause, .partition].contains(kind),
                 random.chance(percent: 15)
             else { continue }
-            scenario.faults[scenario.faults.count - 1].mark = random.pick(CoverageMark.allCases)
+            scenario.faults[scenario.faults.count - 1].mark = random.pick(Array(Self.strikeMarks))
         }
     }
 

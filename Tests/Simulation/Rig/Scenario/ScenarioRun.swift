@@ -107,6 +107,7 @@ final class ScenarioRun {
             failures: world.failures, digest: world.rig.digest, marks: reached,
             owed: owed, timeline: timeline)
         world.rig.observeRefusal = nil
+        world.rig.observeAcceptance = nil
         world.services.end()
         world.rig.deliveryChecker = nil
         world.visitors = [:]
@@ -120,6 +121,7 @@ final class ScenarioRun {
         }
         return Set(marks.keys.map { SimulationMark($0) })
             .union(traits.map { SimulationMark($0) })
+            .union(world.marks.map { SimulationMark($0) })
             .union(loadedActions.map { SimulationMark($0) })
     }
 
@@ -240,7 +242,7 @@ final class ScenarioRun {
     }
 
     private func perform(_ action: Fault, in kind: WorkloadKind) {
-        let needsOperator = action.kind != .destinationOutage && action.kind != .consumerStall
+        let needsOperator = action.kind.needsOperator
         while needsOperator, !world.isOver, !busyOperators.insert(kind).inserted { world.wait(100) }
         workload(kind)?.perform(action)
         if needsOperator { busyOperators.remove(kind) }

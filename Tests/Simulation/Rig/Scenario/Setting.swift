@@ -77,11 +77,16 @@ enum Setting: Int, CaseIterable {
     case unorderedGroup
     /// For `sessions`: the Receive Maximum of the members of `sharedGroups` that come and go.
     case sharedWindow
+    /// For `platform`. With `takesAllTopics`, the other workloads' messages reach its sink too.
+    case customers, platformPartitions, takesAllTopics, republishes, lostWakeUpPercent
+    /// For `platform`: the messages of one customer that the destination refuses, and small limits
+    /// for each tenant's dead letters and queue.
+    case customerPoisonPercent, shortLetters, shortTenantQueues
 
     private static let standards: [Setting: Int] = [
         .nodes: 3, .loops: 1, .ranges: 1, .voters: 3, .loadMilliseconds: 1_000, .publishPercent: 5,
         .version: Int(VersionRange.supported.newest.rawValue), .tenants: 1, .devices: 2,
-        .partitions: 1,
+        .partitions: 1, .customers: 3, .platformPartitions: 1,
     ]
 
     /// The value that a scenario does not print, and towards which it shrinks.

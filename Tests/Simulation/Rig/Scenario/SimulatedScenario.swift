@@ -65,7 +65,7 @@ package struct SimulatedScenario: Equatable, Sendable {
         {
             return "the workload \(kind) needs a cluster, and exactly one fault of nodes"
         }
-        if let traitProblem { return traitProblem }
+        if let problem = traitProblem ?? platformProblem { return problem }
         let stray = faults.first {
             $0.kind.strikesNodes && $0.nodes.isEmpty
                 || !$0.nodes.allSatisfy((0..<nodeCount).contains)

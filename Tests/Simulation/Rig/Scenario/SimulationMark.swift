@@ -1,11 +1,12 @@
 import Base
 
-/// What a run can reach: a `CoverageMark` of the product, a `Trait` that has made a difference, or
-/// an action on a tenant that was carried out under load.
+/// What a run can reach: a `CoverageMark` of the product, a `WorkloadMark`, a `Trait` that has
+/// made a difference, or an action on a tenant that was carried out under load.
 package struct SimulationMark: Hashable, Sendable, CustomStringConvertible {
     package static let all: [SimulationMark] =
         CoverageMark.allCases.map { SimulationMark($0) } + Trait.allCases.map { SimulationMark($0) }
         + Fault.Kind.allCases.filter(\.concernsTenant).map { SimulationMark($0) }
+        + WorkloadMark.allCases.map { SimulationMark($0) }
 
     package let description: String
 

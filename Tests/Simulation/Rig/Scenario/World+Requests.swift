@@ -5,6 +5,8 @@ import Queues
 /// What scripts do as operators and as clients. Each method waits.
 extension World {
     private static let requestTime = 10_000
+    /// One attempt of a purge works for this long.
+    private static let purgeTime = Duration.seconds(5)
 
     private func anyServingNode() -> Int? {
         members.filter(rig.isServing).randomElement(using: &random)
@@ -90,6 +92,17 @@ extension World {
     func awaitRevision(_ revision: UInt64) {
         require("the change to reach every node") {
             members.allSatisfy { rig.configuration(of: $0).snapshot.revision >= revision }
+        }
+    }
+
+    /// Returns when the stored tombstone of this revision is gone.
+    func complete(_ purge: StoredPurge, revision: UInt64) {
+        retry("the end of a purge") {
+            let result = operate {
+                var run = PurgeRun(purge, revision: revision, $0, time: Self.purgeTime)
+                return run.complete()
+            }
+            return (try? result.get()) == true
         }
     }
 

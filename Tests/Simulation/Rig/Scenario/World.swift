@@ -30,6 +30,7 @@ final class World {
     /// For the choices of workloads' scripts.
     var random: SeededRandom
     private(set) var failures: [String] = []
+    private(set) var marks: Set<WorkloadMark> = []
 
     init(_ scenario: SimulatedScenario) {
         self.scenario = scenario
@@ -53,6 +54,8 @@ final class World {
     var now: Int { rig.milliseconds }
 
     func fail(_ text: String) { failures.append(text) }
+
+    func reach(_ mark: WorkloadMark) { marks.insert(mark) }
 
     func expect(_ holds: Bool, _ failure: @autoclosure () -> String) {
         if !holds { fail(failure()) }

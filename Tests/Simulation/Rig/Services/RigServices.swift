@@ -29,7 +29,7 @@ final class RigServices: @unchecked Sendable {
 
     let threads: RigThreads
     let callback = ModelCallback()
-    /// Makes the connectors of each tenant.
+    /// Makes the connectors of each tenant. A sink for all tenants is found by its name.
     var connectors: [TenantName: (RigRuntime) -> any Connector] = [:]
     /// By node. Nil while it is dead.
     private(set) var processes: [Process?]
@@ -55,7 +55,9 @@ final class RigServices: @unchecked Sendable {
             membershipChanged: { _ in })
         let environment = SinkEnvironment(gateway, host, SinkConfiguration()) {
             [unowned self] definition, _ throws(ConnectorFailure) in
-            guard let make = connectors[definition.record(number: 0).tenant] else {
+            let record = definition.record(number: 0)
+            guard let make = (record.tenant ?? TenantName(record.name)).flatMap({ connectors[$0] })
+            else {
                 throw ConnectorFailure(.configuration, "the tenant has no connector")
             }
             return make(runtime)

@@ -6,8 +6,6 @@ import Queues
 
 /// Carries out an action that may concern any tenant with traits. Its methods are scripts.
 struct TenantOperator {
-    /// One attempt of a purge works for this long.
-    private static let purgeTime = Duration.seconds(5)
     /// A tenant stays deleted for a time in this range, in which its clients keep reconnecting.
     private static let deletedMilliseconds = 500...2_000
     /// The user whom the actions on one user concern.
@@ -122,13 +120,7 @@ struct TenantOperator {
                     $0.worker.sendBuffer.versions.active.remembersDeletedTenants
                 }
             }
-            world.retry("the end of a purge") {
-                let result = world.operate {
-                    var run = PurgeRun(purge, revision: revision, $0, time: Self.purgeTime)
-                    return run.complete()
-                }
-                return (try? result.get()) == true
-            }
+            world.complete(purge, revision: revision)
             guard user == nil else { return }
             // The action `quota` creates its tenant whenever it stores the settings.
             if isRemembered, workload != .fleet || !world.scenario.has(.quota) { stayDeleted() }

@@ -5,8 +5,8 @@ import Policy
 enum WorkloadKind: String, CaseIterable {
     case quiet, sessions, wills, resubscribers, expiry, fresh, users, order, presence, delayed
     case flood, fleet, sinks, sources, streams, groups, definitions, retained
-    /// A draw adds this one to the others.
-    case direct
+    /// A draw adds these to the others.
+    case direct, platform, idle
     /// These need scenarios of their own.
     case meters, handovers, backlogs
     /// These check the deadlines of a single fault.
@@ -19,18 +19,18 @@ enum WorkloadKind: String, CaseIterable {
 
     var tenant: TenantName { TenantName(rawValue) ?? .standard }
 
+    func tenant(numbered number: Int) -> TenantName { TenantName("\(self)-\(number)") ?? .standard }
+
     func tenants(in scenario: SimulatedScenario) -> [TenantName] {
-        [tenant]
-            + (1..<(self == .fleet ? scenario[.tenants] : 1)).compactMap {
-                TenantName("\(self)-\($0)")
-            }
+        let counts: [Self: Int] = [.fleet: scenario[.tenants], .platform: 1 + scenario[.customers]]
+        return [tenant] + (1..<counts[self, default: 1]).map(tenant(numbered:))
     }
 
     var hasDeadlines: Bool { self == .outages || self == .machines || self == .comparison }
 
     /// Whether a draw may combine it with any other workload and fault.
     var isGeneral: Bool {
-        !hasDeadlines && ![.meters, .handovers, .backlogs, .direct].contains(self)
+        !hasDeadlines && ![.meters, .handovers, .backlogs, .direct, .platform, .idle].contains(self)
     }
 
     var interval: Int {
@@ -121,6 +121,8 @@ enum WorkloadKind: String, CaseIterable {
         case .definitions: DefinitionWorkload(world)
         case .retained: RetainedWorkload(world)
         case .direct: DirectWorkload(world)
+        case .platform: PlatformWorkload(world)
+        case .idle: IdleSinkWorkload(world)
         case .meters: MeterWorkload(world)
         case .handovers: HandOverWorkload(world)
         case .backlogs: SlowMemberWorkload(world)

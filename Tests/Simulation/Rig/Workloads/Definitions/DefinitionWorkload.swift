@@ -105,16 +105,8 @@ final class DefinitionWorkload: Workload {
     }
 
     private func queueProblem() -> String? {
-        var found: Set<[UInt8]> = []
-        var command = AuditCommand(.routine)
-        while !command.isAtEnd {
-            guard let page = world.ask(.repair(.audit(command)))?.bytes.flatMap(AuditPage.decode)
-            else { return "the inbox does not respond" }
-            found.formUnion(
-                page.queues.filter { !$0.isDeleted && $0.name.tenant == tenant.bytes }.map(
-                    \.name.clientID))
-            command = page.next
-        }
+        guard let queues = world.managedQueues() else { return "the inbox does not respond" }
+        let found = Set(queues.filter { $0.tenant == tenant.bytes }.map(\.clientID))
         if let left = defined.first(where: \.record.isDeleted) {
             return "the tombstone of \(left.record.subject) stays"
         }

@@ -1,7 +1,18 @@
+import Base
+import Policy
 import Sinks
 
 /// The other system of a sink. It can be down, and it refuses the messages in `poison`.
 final class ModelDestination {
+    /// One copy of a message.
+    struct Arrival {
+        let topic: String
+        let payload: String
+        let tenant: TenantName?
+        var id: String?
+        var partition: Int?
+    }
+
     /// One partition's connection.
     final class Connection: SinkConnector {
         private static let latencyMillisecondsMax: UInt64 = 40
@@ -23,6 +34,9 @@ final class ModelDestination {
             defer {
                 runtime.wait(
                     for: .milliseconds(runtime.randomNumber() % Self.latencyMillisecondsMax))
+                while runtime.isAlive, runtime.now < destination.stalledUntil {
+                    runtime.wait(for: .milliseconds(Self.latencyMillisecondsMax))
+                }
             }
             guard runtime.isAlive, destination.outageCount == 0 else {
                 return SendResult(
@@ -31,12 +45,16 @@ final class ModelDestination {
             let batch = batch.prefix(sendsAlone ? 1 : .max)
             sendsAlone = false
             for (offset, message) in batch.enumerated() {
-                let payload = String(decoding: message.payload, as: UTF8.self)
+                let text = message.payload.prefix { $0 != RigClient.paddingByte }
+                let payload = String(decoding: text, as: UTF8.self)
                 if destination.poison.contains(payload) {
                     return refuse(at: offset, of: batch.count)
                 }
                 destination.arrivals.append(
-                    (String(decoding: message.topic, as: UTF8.self), payload))
+                    Arrival(
+                        topic: String(decoding: message.topic, as: UTF8.self), payload: payload,
+                        tenant: message.tenant, id: "\(message.id)", partition: message.id.partition
+                    ))
             }
             return SendResult(handled: batch.count)
         }
@@ -57,7 +75,9 @@ final class ModelDestination {
     var refusesByClosing = false
     /// The outages that are in progress.
     var outageCount = 0
+    /// Until then, it takes batches and withholds its answers.
+    var stalledUntil = Instant.zero
     var poison: Set<String> = []
     /// What it has accepted since the workload last looked.
-    var arrivals: [(topic: String, payload: String)] = []
+    var arrivals: [Arrival] = []
 }

@@ -87,14 +87,15 @@ final class SinkWorkload: Workload {
                 destination.poison.insert(payload)
             }
         }
-        for (topic, payload) in exchange(&destination.arrivals, with: []) {
+        for arrival in exchange(&destination.arrivals, with: []) {
+            let payload = arrival.payload
             guard delivered.insert(payload).inserted else {
                 if world.scenario.has(.forbidsSinkRepeats) { journal.fail("\(payload) came twice") }
                 continue
             }
             excusedAt = world.now
             if journal.position(of: payload) == nil { journal.fail("'\(payload)' was never sent") }
-            if let last = order.record(payload, key: topic, journal) {
+            if let last = order.record(payload, key: arrival.topic, journal) {
                 journal.fail("\(payload) came after \(last)")
             }
         }

@@ -1,3 +1,4 @@
+import Inbox
 import Policy
 import Queues
 import SinkRuntime
@@ -21,6 +22,20 @@ extension World {
         insist(on: "the definition of a stream") {
             try StreamAdministration(channel: $0).put(stream, if: .always)
         }
+    }
+
+    /// The queues of all sinks, streams and groups, or nil if the inbox does not respond.
+    func managedQueues() -> [SessionName]? {
+        var found: [SessionName] = []
+        var command = AuditCommand(.routine)
+        while !command.isAtEnd {
+            guard let page = ask(.repair(.audit(command)))?.bytes.flatMap(AuditPage.decode) else {
+                return nil
+            }
+            found += page.queues.filter { !$0.isDeleted }.map(\.name)
+            command = page.next
+        }
+        return found
     }
 
     /// The payloads of all dead letters.
