@@ -24,6 +24,7 @@ struct SimulationTests {
             "laterSendWindow", "sharedWindow",
             "frontNodes", "upgrade", "restore", "recovery", "outages", "machines", "comparison",
             "changeMount", "changeRule", "ban", "purgeQueue", "deleteUser", "deleteTenant",
+            "platform", "idle",
         ], Seed.series(2))
     func drawn(word: String, seed: Seed) throws {
         let report = try #require(ScenarioDraw.scenario(seed: seed.value, with: [word])).run()
@@ -36,7 +37,7 @@ struct SimulationTests {
         arguments: [
             ("quiet", 95), ("flood", 95), ("wills", 95), ("groups", 95), ("delayed", 90),
             ("sinks", 85), ("order", 80), ("sessions", 50), ("fleet", 40), ("streams", 27),
-            ("direct", 95), ("backlogs", 80),
+            ("direct", 95), ("backlogs", 80), ("platform", 70),
         ])
     func owed(workload: String, percentMin: Int) throws {
         var owed = OwedShares()
@@ -122,7 +123,7 @@ struct SimulationTests {
 
     @Test(
         "the same seed gives the same run, services included",
-        arguments: ["sessions", "sinks", "definitions"])
+        arguments: ["sessions", "sinks", "definitions", "platform"])
     func repeats(word: String) throws {
         let scenario = try #require(ScenarioDraw.scenario(seed: 77, with: [word, "powerLoss"]))
         #expect(scenario.run().text == scenario.run().text)
@@ -142,7 +143,7 @@ struct SimulationTests {
             "nods 3", "nodes 0", "workloads sink", "crash at=1", "crash nodes=3",
             "pause nodes=0 for=x", "workloads machines", "traits order quick",
             "workloads order\ntraits order", "workloads order\ntraits order fanOutQuota",
-            "workloads order\nban at=1 tenant=order", "ban at=1",
+            "workloads order\nban at=1 tenant=order", "ban at=1", "workloads platform\nversion 9",
         ])
     func invalid(text: String) {
         #expect(throws: SimulatedScenario.SyntaxError.self) { try SimulatedScenario(parsing: text) }

@@ -30,6 +30,8 @@ package struct RigOptions: Sendable {
     /// The percentage of proposals, queries and responses that the range hosts drop, reject or
     /// delay.
     package var hostFaultPercent = 0
+    /// The wake-ups that never reach the reader of a sink for all tenants.
+    var lostWakeUpPercent = 0
     /// The maximum number of range splits while the rig runs.
     package var splitsMax = 0
     /// The number of trie nodes visited per page of a match. 0 means the node's default.

@@ -83,6 +83,7 @@ package final class RigPort: WorkerPort {
     package var unhandledMail = 0
     private var random: SeededRandom
     private let lateResponsePercent: Int
+    private let lostWakeUpPercent: Int
     private let authenticator: (any Authenticator)?
     private var authoriser: (any Authoriser)?
     /// Nil unless the process runs services.
@@ -109,6 +110,7 @@ package final class RigPort: WorkerPort {
     package init(random: SeededRandom, _ options: RigOptions) {
         self.random = random
         lateResponsePercent = options.lateResponsePercent
+        lostWakeUpPercent = options.lostWakeUpPercent
         authenticator = options.authenticator
         authoriser = options.authoriser
     }
@@ -379,6 +381,9 @@ package final class RigPort: WorkerPort {
 
     package func sendAdminResponse(_ ticket: UInt64, _ response: [UInt8]) {
         if let gateway, ConnectorTicket.matches(ticket) {
+            // A wake-up is a push, which has no request number, of entries without content.
+            let isWakeUp = UInt32(truncatingIfNeeded: ticket) == 0 && response.allSatisfy { $0 == 0 }
+            if isWakeUp, lostWakeUpPercent > 0, random.chance(percent: lostWakeUpPercent) { return }
             gateway.complete(ticket, response)
             return serviceResponses.append((ticket, response))
         }

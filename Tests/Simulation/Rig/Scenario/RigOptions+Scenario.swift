@@ -31,6 +31,7 @@ extension RigOptions {
         lateMailPercent = scenario[.lateMailPercent]
         lateResponsePercent = scenario[.lateLoginPercent]
         hostFaultPercent = scenario[.hostFaultPercent]
+        lostWakeUpPercent = scenario[.lostWakeUpPercent]
         pacesWrites = scenario.has(.pacedWrites)
         splitsMax = 1
         mailDelayMilliseconds = scenario[.mailDelayMilliseconds]
