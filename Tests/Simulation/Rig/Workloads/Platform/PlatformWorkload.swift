@@ -19,7 +19,8 @@ final class PlatformWorkload: Workload {
     /// The messages of a batch in a scenario with a flood.
     static let floodBatch = 5
 
-    private static let floodMessages = 600
+    /// The longer flood exceeds what a queue keeps in memory.
+    private static let floodMessages = [600, 1_300]
     private static let floodPadding = 2_000
     /// The outage in which a flood builds up.
     private static let floodOutageTime = 3_000
@@ -183,7 +184,7 @@ final class PlatformWorkload: Workload {
             world.wait(action.length / 4)
             define()
         case .platformOutage: duringOutage { world.wait(action.length) }
-        case .floodSink: flood(duringOutage: action.amount % 3 != 0)
+        case .floodSink: flood(variant: abs(action.amount))
         case .replaceCustomer: replaceCustomer(action)
         default: break
         }
@@ -213,10 +214,10 @@ final class PlatformWorkload: Workload {
         }
     }
 
-    private func flood(duringOutage hasOutage: Bool) {
-        floodLeft = Self.floodMessages
+    private func flood(variant: Int) {
+        floodLeft = Self.floodMessages[variant / 6 % 2]
         defer { floodLeft = 0 }
-        guard hasOutage else {
+        guard variant % 3 != 0 else {
             world.wait(Self.floodOutageTime) { floodLeft == 0 }
             return
         }
