@@ -382,7 +382,8 @@ package final class RigPort: WorkerPort {
     package func sendAdminResponse(_ ticket: UInt64, _ response: [UInt8]) {
         if let gateway, ConnectorTicket.matches(ticket) {
             // A wake-up is a push, which has no request number, of entries without content.
-            let isWakeUp = UInt32(truncatingIfNeeded: ticket) == 0 && response.allSatisfy { $0 == 0 }
+            let isWakeUp =
+                UInt32(truncatingIfNeeded: ticket) == 0 && response.allSatisfy { $0 == 0 }
             if isWakeUp, lostWakeUpPercent > 0, random.chance(percent: lostWakeUpPercent) { return }
             gateway.complete(ticket, response)
             return serviceResponses.append((ticket, response))

@@ -268,7 +268,8 @@ final class ReasonChecker {
             return true
         }
         guard workload == .platform else {
-            return reason == .purged && world.isAffected(by: .deleteTenant, in: workload, since: time)
+            return reason == .purged
+                && world.isAffected(by: .deleteTenant, in: workload, since: time)
         }
         if reason == .overflow {
             return scenario.has(.shortTenantQueues) && tenant == PlatformWorkload.flooder

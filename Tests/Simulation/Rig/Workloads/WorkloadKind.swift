@@ -30,7 +30,8 @@ enum WorkloadKind: String, CaseIterable {
 
     /// Whether a draw may combine it with any other workload and fault.
     var isGeneral: Bool {
-        !hasDeadlines && ![.meters, .handovers, .backlogs, .direct, .platform, .idle].contains(self)
+        !hasDeadlines
+            && ![.meters, .handovers, .backlogs, .direct, .platform, .idle].contains(self)
     }
 
     var interval: Int {

@@ -50,7 +50,8 @@ final class Customer {
         gateway.act(&random, &journal)
         let client = gateway.client
         for payload in client.acknowledgedInOrder.dropFirst(answeredCount) {
-            ledger.recordAnswer(payload, isAccepted: client.acknowledged[payload]?.isFailure != true)
+            ledger.recordAnswer(
+                payload, isAccepted: client.acknowledged[payload]?.isFailure != true)
         }
         answeredCount = client.acknowledgedInOrder.count
         guard let witness else { return }

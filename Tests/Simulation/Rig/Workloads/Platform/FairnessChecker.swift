@@ -39,7 +39,8 @@ struct FairnessChecker {
         otherSentAt[partition] = message.sentAt
         let since = max(answered + Self.discoveryTime, before)
         let passed = floodArrivals[partition, default: []].count { $0 > since }
-        if passed > Self.passingBatchesMax * PlatformWorkload.floodBatch, isSteady(since: answered) {
+        if passed > Self.passingBatchesMax * PlatformWorkload.floodBatch, isSteady(since: answered)
+        {
             journal.fail("\(passed) messages of the flood passed one of \(message.tenant)")
         }
     }
@@ -64,7 +65,8 @@ struct FairnessChecker {
     func check(waiting: [PlatformLedger.Message], _ journal: inout Journal) {
         guard !world.scenario.has(.customerPoisonPercent), excusedUntil < world.now else { return }
         for message in waiting {
-            let since = max(message.acknowledgedAt ?? 0, servedAt[message.tenant] ?? 0, excusedUntil)
+            let since = max(
+                message.acknowledgedAt ?? 0, servedAt[message.tenant] ?? 0, excusedUntil)
             guard world.now > since + Self.silenceMax,
                 !world.isDisturbed(since: world.now - Self.silenceMax)
             else { continue }

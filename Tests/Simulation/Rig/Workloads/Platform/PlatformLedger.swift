@@ -159,8 +159,9 @@ final class PlatformLedger {
         return message
     }
 
-    private func checkID(of arrival: ModelDestination.Arrival, key: String, _ journal: inout Journal)
-    {
+    private func checkID(
+        of arrival: ModelDestination.Arrival, key: String, _ journal: inout Journal
+    ) {
         guard let id = arrival.id else { return }
         if !id.hasSuffix("-\(arrival.tenant?.text ?? "")") {
             journal.fail("the ID \(id) of \(key) lacks its tenant")
@@ -202,7 +203,9 @@ final class PlatformLedger {
         for payload in letters.sorted() {
             guard let message = messages[payload], message.tenant == tenant,
                 poison.contains(payload)
-            else { return world.fail("platform: \(payload) is a letter of \(tenant) without reason") }
+            else {
+                return world.fail("platform: \(payload) is a letter of \(tenant) without reason")
+            }
             world.expect(dropTime(of: message) == nil, "platform: \(tenant) inherits \(payload)")
         }
         arrived.formUnion(letters)

@@ -24,7 +24,8 @@ final class PlatformOperator {
     init(_ world: World, _ ledger: PlatformLedger) { (self.world, self.ledger) = (world, ledger) }
 
     private var filters: [String] {
-        [world.scenario.has(.takesAllTopics) ? "#" : "readings/#"] + (takesAlarms ? ["alarms/+"] : [])
+        [world.scenario.has(.takesAllTopics) ? "#" : "readings/#"]
+            + (takesAlarms ? ["alarms/+"] : [])
     }
 
     private var json: [UInt8] {
@@ -66,7 +67,9 @@ final class PlatformOperator {
     /// Checks that a cluster of an older version refuses the sink.
     private func awaitUpgrade() {
         var upgradedCount: Int {
-            world.rig.rigWorkers.count { $0.worker.sendBuffer.versions.active.hasSinksForAllTenants }
+            world.rig.rigWorkers.count {
+                $0.worker.sendBuffer.versions.active.hasSinksForAllTenants
+            }
         }
         guard world.scenario.lacksSinksForAllTenants, upgradedCount == 0 else { return }
         let isStored = (try? world.operate(put).get()) != nil
@@ -88,7 +91,8 @@ final class PlatformOperator {
                 guard try channel.currentConfiguration().connector(.sink, name.text) != nil else {
                     return
                 }
-                try SinkAdministration(role: .sink, channel: channel).delete(name.text, purges: true)
+                try SinkAdministration(role: .sink, channel: channel).delete(
+                    name.text, purges: true)
             }
         }
     }

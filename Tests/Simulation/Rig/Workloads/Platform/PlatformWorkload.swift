@@ -86,7 +86,8 @@ final class PlatformWorkload: Workload {
             guard workload != .platform, !deleted.contains(workload), client.version == .v5,
                 message.expirySeconds ?? .max > World.patience, !message.topic.hasPrefix("$")
             else { return }
-            ledger.recordForeign(message.payload, to: topic, in: client.tenant, sentAt: message.sentAt)
+            ledger.recordForeign(
+                message.payload, to: topic, in: client.tenant, sentAt: message.sentAt)
         }
     }
 
@@ -126,11 +127,14 @@ final class PlatformWorkload: Workload {
                 world.reach(.newTenantInSink)
             }
         }
-        if obstacleCount == 0, closedAt == .max { fairness.check(waiting: ledger.waiting(), &journal) }
+        if obstacleCount == 0, closedAt == .max {
+            fairness.check(waiting: ledger.waiting(), &journal)
+        }
     }
 
-    private func publish(as customer: Customer, _ random: inout SeededRandom, _ journal: inout Journal)
-    {
+    private func publish(
+        as customer: Customer, _ random: inout SeededRandom, _ journal: inout Journal
+    ) {
         while customer.tenant == Self.flooder, floodLeft > 0, customer.canPublish {
             floodLeft -= 1
             let padding = world.scenario.has(.shortTenantQueues) ? Self.floodPadding : 0
@@ -157,7 +161,8 @@ final class PlatformWorkload: Workload {
             let name = String(message.topic.prefix { $0 != "/" })
             destination.arrivals.append(
                 ModelDestination.Arrival(
-                    topic: String(message.topic.dropFirst(name.count + 1)), payload: message.payload,
+                    topic: String(message.topic.dropFirst(name.count + 1)),
+                    payload: message.payload,
                     tenant: TenantName(name)))
             world.reach(.republishedToBackend)
         }

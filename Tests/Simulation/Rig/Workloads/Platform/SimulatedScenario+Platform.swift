@@ -80,7 +80,8 @@ extension SimulatedScenario {
         let span = self[.loadMilliseconds]
         let start = random.below(kind == .importSink ? span / 2 : 2 * span / 3)
         faults.append(
-            Fault(kind: kind, start: start, length: random.below(span / 3), amount: random.below(9)))
+            Fault(kind: kind, start: start, length: random.below(span / 3), amount: random.below(9))
+        )
     }
 
     /// Repeats one of the scenario's faults at a mark.

@@ -97,7 +97,8 @@ final class IdleSinkWorkload: Workload {
     func verify(_ journal: inout Journal) {
         journal.recordAcknowledged(sender.actor)
         for message in journal.acknowledged("data/#") {
-            journal.expectDelivery(delivered.contains(message.payload), "\(message.payload) is lost")
+            journal.expectDelivery(
+                delivered.contains(message.payload), "\(message.payload) is lost")
         }
     }
 }
