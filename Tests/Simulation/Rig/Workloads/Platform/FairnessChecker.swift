@@ -3,7 +3,8 @@ import Policy
 /// Checks that no customer of a `PlatformWorkload` waits for another one:
 /// - While no node has a fault, its publishes are acknowledged promptly.
 /// - While the destination works too, its messages keep arriving. A lost wake-up costs a second.
-/// - Only a few batches of a flood pass its waiting message, also after an outage.
+/// - Only a few batches of a flood pass its waiting message, also after an outage. That bounds how
+///   far a partition reads ahead.
 struct FairnessChecker {
     /// Outlasts a change of leader, which waits for the old leader's leases.
     private static let acknowledgementTime = 3_000

@@ -9,7 +9,6 @@ private let tenant = WorkloadKind.platform.tenant
 /// `ModelDestination`, or a subscriber in the workload's own tenant.
 ///
 /// `PlatformLedger` and `FairnessChecker` judge the messages. This type checks that:
-/// - A partition reads at most four batches ahead.
 /// - The other customers' messages arrive while the dead letters of one are full.
 /// - The backlog ends, and no queue outlives the sink.
 final class PlatformWorkload: Workload {
@@ -24,7 +23,6 @@ final class PlatformWorkload: Workload {
     private static let floodPadding = 2_000
     /// The outage in which a flood builds up.
     private static let floodOutageTime = 3_000
-    private static let readAheadBatches = 4
     /// The customers that exist before the load. The others join during it.
     private static let firstCustomers = 2
     /// Together, all customers send as much as this many publishers of other workloads.
@@ -233,18 +231,6 @@ final class PlatformWorkload: Workload {
             if world.scenario.has(.shortTenantQueues), isHeld || ledger.refusedCount > 0 {
                 world.reach(.tenantQueueFull)
             }
-            checkReadAhead()
-        }
-    }
-
-    /// The search for a failing message reads further.
-    private func checkReadAhead() {
-        guard !world.scenario.has(.customerPoisonPercent) else { return }
-        for partition in sink.status()?.partitions ?? [] {
-            let count = Int(partition.report.readAhead)
-            world.expect(
-                count <= Self.readAheadBatches * Self.floodBatch,
-                "platform: a partition has read \(count) messages ahead")
         }
     }
 
