@@ -59,6 +59,7 @@ extension Codec {
         all["AuditPage"] = Codec(AuditPage.decode)
         all["PurgeResult"] = Codec(PurgeResult.decode)
         all["WithdrawalPage"] = Codec(WithdrawalPage.decode)
+        all["TenantBacklogPage"] = Codec(TenantBacklogPage.decode)
         all["WithdrawResult"] = Codec(WithdrawResult.decode)
         all["FeedResult"] = Codec(FeedResult.decode)
         all["ClaimResponse"] = Codec(ClaimResponse.decode)

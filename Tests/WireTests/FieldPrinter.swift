@@ -33,6 +33,7 @@ struct FieldPrinter {
         "AttachCommand.sendWindow": "65535", "LimitsCommand.sendWindow": "0",
         "OutboxDoneCommand.outcome": "nil",
         "GroupTakeCommand.isTransfer": "false", "GroupTakeCommand.formerTaker": "''",
+        "StoredConnector.allTenants": "nil",
         "GroupPushMessage.formerTaker": "nil",
     ]
 

@@ -87,6 +87,8 @@ package struct SinkAdministration {
             }
             return record
         }
+        try TenantQueues(of: stored.record, channel)
+            .awaitRoutes(revision: stored.revision, until: deadline)
         return (try waitUntilInForce(awaitHandover(of: stored)), isNew, found?.warnings ?? [])
     }
 
@@ -193,12 +195,15 @@ package struct SinkAdministration {
     )
         throws(QueueError)
     {
+        var deleted: StoredConnector?
         try channel.delete(
             .connector(role, name), "\(role) '\(name)'", if: condition, until: deadline
         ) {
             (record: StoredConnector) throws(QueueError) in
             if !purges { try requireEmpty(record) }
+            deleted = record
         }
+        if let deleted { TenantQueues(of: deleted, channel).removeAll(until: deadline) }
     }
 
     private func requireEmpty(_ record: StoredConnector) throws(QueueError) {

@@ -197,7 +197,7 @@ class Sink(Receiver):
         self.tenant, self.is_stalled, self.arrivals, self.ids = tenant, is_stalled, queue.Queue(), set()
         server = MockServer(self.accept)
         tenant.callback(server.close)
-        body = {field: f"${{{field}}}" for field in ("id", "topic", "payload")}
+        body = {field: f"${{{field}}}" for field in ("id", "topic", "payload", "tenant")}
         body |= {stamp: f"${{property.{stamp} ?? 'absent'}}" for stamp in STAMPS}
         definition = {"topics": ["m/#"], "http": {"url": server.url, "body": json.dumps(body)}} | self.definition
         self.path = tenant.add_connector("sinks", self.name, definition)
@@ -208,7 +208,8 @@ class Sink(Receiver):
     def accept(self, request):
         """A sink may repeat a message, with the same ID."""
         for item in request.json:
-            if item["id"] not in self.ids:
+            is_of_other_tenant = self.definition.get("tenant") == "*" and item["tenant"] != self.tenant.name
+            if item["id"] not in self.ids and not is_of_other_tenant:
                 self.ids.add(item["id"])
                 stamps = [(stamp, item[stamp]) for stamp in STAMPS if item[stamp] != "absent"]
                 self.arrivals.put(Delivery(item["topic"], item["payload"], stamps, None))
@@ -238,6 +239,7 @@ def receivers():
         Subscriber("queue", clean=False, spellings=["$queue/", "$share/$queue/"], covers=["TopicPrefix.queue"]),
         Subscriber("exclusive", spellings=["$exclusive/", "$share/$exclusive/"], covers=["TopicPrefix.exclusive"]),
         Sink("sink", covers=["QueueRole.sink"]),
+        Sink("sink-for-all", definition={"tenant": "*"}, covers=["QueueRole.tenantSink"]),
         Sink("partitioned-sink", definition={"partitions": 2},
              excused=Sink.excused | {"order across topics": "Partitions send in parallel."}),
         Replay("replay", spellings=[replay, stream], covers=["TopicPrefix.replay", "QueueRole.stream"]),

@@ -41,8 +41,8 @@ class Tenant(contextlib.ExitStack):
     def add_connector(self, kind, name, definition):
         """Starts one of the "sinks" or "sources", and returns its path."""
         path = f"/{kind}/{self.name}-{name}"
-        self.api("PUT", path, definition | {"tenant": self.name})
-        self.callback(self.node.api, "DELETE", path)
+        self.api("PUT", path, {"tenant": self.name} | definition)
+        self.callback(self.node.api, "DELETE", path + "?purge=true" * (definition.get("tenant") == "*"))
         self.wait_state(path, "running")
         return path
 

@@ -10,6 +10,8 @@ struct PendingPeek {
     /// The flags of each entry, or nil if only its row has them.
     var flags: [UInt8?] = []
     var next: UInt64 = 0
+    /// Ends the response at a row that could not be read, so that its reader cannot pass it.
+    var endsAtMissingRow = false
 
     /// Responds with the messages that were read. One that has left the queue meanwhile is omitted.
     func complete(_ values: [[UInt8]?], _ output: MachineOutput) {
@@ -23,7 +25,10 @@ struct PendingPeek {
                 continue
             }
             let record = read.bodyValue < 0 ? row?.record : values[read.bodyValue]?.dropFirst()
-            guard let record, let flags = known ?? row?.flags else { continue }
+            guard let record, let flags = known ?? row?.flags else {
+                if endsAtMissingRow { break }
+                continue
+            }
             if let part {
                 whole.entries.append(
                     (read.sequence, Array(record.dropFirst(part.lowerBound).prefix(part.count))))

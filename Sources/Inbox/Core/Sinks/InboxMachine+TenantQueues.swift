@@ -117,7 +117,7 @@ extension InboxMachine {
             return output.respond(ticket) { $0.append(status: .noSession) }
         }
         var page = EntryPage()
-        var peek = PendingPeek(ticket: ticket, part: 0..<Int.max)
+        var peek = PendingPeek(ticket: ticket, part: 0..<Int.max, endsAtMissingRow: true)
         if let queue = sessions[index].pointee.queue {
             for entry in queue.entries[queue.firstIndex(atOrAfter: query.first)...] {
                 guard page.entries.count < query.limit, page.bytes < query.bytesMax else { break }

@@ -4,7 +4,7 @@ import Base
 /// `RecordsResponse`, or `noSession` if the queue has another incarnation.
 ///
 /// It returns only entries that are in memory, because a `FinishCommand` can remove no others. The
-/// response is therefore empty while the leader loads the next ones.
+/// response is therefore empty while the leader loads the next ones. It never skips an entry.
 /// ```
 ///   tenant s16 | queue ID s16 | incarnation u64 | first sequence u64 | limit u32 | bytes max u32
 /// ```

@@ -15,7 +15,7 @@ package struct PurgeProgress: Sendable {
 package struct TenantData: Equatable, Sendable {
     /// The persistent sessions.
     package var sessions = 0
-    /// The shared groups with queued messages.
+    /// The shared groups, and the queues in sinks for all tenants, that have messages.
     package var backlogs = 0
     package var retainedMessages = 0
     package var delayedMessages = 0
