@@ -36,6 +36,9 @@ final class RotatingReader: PartitionReader {
     private var acknowledgesAt = Instant.zero
     /// The revision of the purges that all held messages have outlived.
     private var purgesRevision: UInt64
+    /// The queues whose tenant may have been purged while letters of theirs were stored, and when
+    /// to check them again. Their tenants are passed over, so a successor gets no letters yet.
+    private var doubts: (queues: [TenantRotation.QueueID], due: Instant) = ([], .zero)
 
     init(_ run: PartitionRun, window: ReaderCredit.Amount, batchDelay: Duration) {
         self.run = run
@@ -78,6 +81,7 @@ final class RotatingReader: PartitionReader {
 
     func read(_ body: (SinkMessage, QueueReceipt) -> Void) throws(QueueError) {
         let end = channel.now + Self.fillTime
+        settleDoubts()
         listIfDue()
         while true {
             let seen = channel.wakeup.count
@@ -173,6 +177,7 @@ final class RotatingReader: PartitionReader {
         if let sentAt = letters.lastSentAt, now < sentAt + Self.fillTime { return }
         func isPassedOver(_ tenant: TenantName) -> Bool {
             letters.passesOver(tenant, now: now) || configuration.isPurging(tenant)
+                || doubts.queues.contains { $0.tenant == tenant }
         }
         while let fetch = rotation.nextFetch(isPassedOver: isPassedOver) {
             let queue = queue(fetch.queue)
@@ -268,17 +273,27 @@ final class RotatingReader: PartitionReader {
                 rotation.finish(all[index].receipt)
             }
             if results.contains(false) { rotation.withdraw(id) }
-            removeLettersIfPurged(id)
+            if channel.configuration.snapshot.revision(of: .purge) != purgesRevision,
+                !doubts.queues.contains(id)
+            {
+                doubts = (doubts.queues + [id], .zero)
+            }
         }
         pace.request()
         return isStored
     }
 
-    /// A letter that has arrived after its tenant's purge would belong to the successor.
-    private func removeLettersIfPurged(_ id: TenantRotation.QueueID) {
-        guard channel.configuration.snapshot.revision(of: .purge) != purgesRevision,
-            let summary = try? queue(id).summary(), summary.incarnation != id.incarnation
-        else { return }
-        _ = channel.ask(ManagedQueue(run.record.deadLetterQueue(of: id.tenant), channel).removal)
+    /// Removes the letters that have arrived after their tenant's purge, because they would belong
+    /// to its successor.
+    private func settleDoubts() {
+        guard let id = doubts.queues.first, channel.now >= doubts.due else { return }
+        let letters = ManagedQueue(run.record.deadLetterQueue(of: id.tenant), channel)
+        doubts.queues.removeFirst()
+        if let summary = try? queue(id).summary(),
+            summary.incarnation == id.incarnation || channel.ask(letters.removal).bytes != nil
+        {
+            return settleDoubts()
+        }
+        doubts = (doubts.queues + [id], channel.now + SinkLimits.retryDelayMax)
     }
 }
