@@ -52,7 +52,7 @@ struct WhyQuery: Sendable {
         let queue = sink.map(\.record).map {
             $0.tenant == nil ? $0.tenantQueueID : $0.queues[$0.partition(of: topic)].clientID
         }
-        let client = named ?? Array(QueueRole.displayName(of: queue ?? []))
+        let client = named ?? Array(QueueRole.recordedName(of: queue ?? []).utf8)
         self.sink = sink
         var search = AdminSearch()
         guard topic.isEmpty || search.requireSubscription(topic: topic) else {

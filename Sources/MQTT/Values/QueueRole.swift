@@ -79,6 +79,13 @@ package enum QueueRole: CaseIterable, Sendable {
         clientID.drop { $0 == 0 }
     }
 
+    /// The name of a client or queue in records, which its tenant may read. A tenant must not learn
+    /// the name of a sink for all tenants.
+    package static func recordedName(of clientID: some BidirectionalCollection<UInt8>) -> String {
+        guard !QueueRole(clientID).livesWithTenant else { return "platform" }
+        return String(decoding: displayName(of: clientID), as: UTF8.self)
+    }
+
     // MARK: Identity
 
     /// Whether the ID is one that an MQTT client chose. Apus generates all other IDs.

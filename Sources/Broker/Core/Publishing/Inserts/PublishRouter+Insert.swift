@@ -342,7 +342,7 @@ extension PublishRouter {
             services.record(task.tenant, []) {
                 .dist(
                     .deliverError(
-                        receiver: WorkerServices.recordedName(of: task.receivers[0]),
+                        receiver: QueueRole.recordedName(of: task.receivers[0]),
                         messages: task.receivers.count,
                         reason: "\(outcome.reasonCode)"))
             }

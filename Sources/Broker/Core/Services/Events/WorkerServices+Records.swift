@@ -62,7 +62,7 @@ extension WorkerServices {
                 return record(session, because: cause, event)
             }
         }
-        let name = Self.recordedName(of: clientID)
+        let name = QueueRole.recordedName(of: clientID)
         var record = EventRecord(
             milliseconds: wallTime.milliseconds, tenant: tenants[tenant].pointee.name.text,
             subject: EventSubject(
@@ -71,13 +71,6 @@ extension WorkerServices {
         record.cause =
             cause == .sinkHoldsPublishers ? cause : record.event.cause(inQueue: clientID) ?? cause
         return record
-    }
-
-    /// The name of a client or queue in records, which its tenant may read. A tenant must not learn
-    /// the name of a sink for all tenants.
-    static func recordedName(of clientID: some BidirectionalCollection<UInt8>) -> String {
-        guard !QueueRole(clientID).livesWithTenant else { return "platform" }
-        return String(decoding: QueueRole.displayName(of: clientID), as: UTF8.self)
     }
 
     /// Returns this turn's events, each with its cause and the values of the options that the cause
