@@ -34,8 +34,8 @@ extension SimulatedScenario {
 
     // MARK: Drawing
 
-    /// Adds to a finished draw, from a random stream of its own. It uses no setting or kind of fault
-    /// that the other workloads have, so that a word selects the same seeds with and without it.
+    /// Adds to a finished draw, from a random stream of its own. It adds no word that the other
+    /// workloads have, so that such a word selects the same seeds with and without it.
     mutating func drawPlatform() {
         var random = self.random(for: "platform draw")
         guard !lacksSinksForAllTenants || has(.upgrade), !allowsDataLoss,
