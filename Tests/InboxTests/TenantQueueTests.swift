@@ -83,11 +83,10 @@ struct TenantQueueTests {
         #expect(try list(on: pair.leader.rebuilt(isLeader: true)).entries == [backlog])
     }
 
-    @Test("an earlier cluster version creates nothing")
+    @Test("a range that has not heard of the upgrade yet loses no message")
     func version() {
         for host in [pair.leader, pair.follower] { host.version = VersionRange.supported.oldest }
-        #expect(insert(0..<1, in: "acme") == [.noSession])
-        #expect(pair.leader.store.isEmpty)
+        #expect(insert(0..<1, in: "acme") == [.stored])
     }
 
     @Test("a long queue is fetched in order, with a bounded index")

@@ -25,6 +25,12 @@ extension InboxMachine {
         findings.expectCount(Int(subscriptionTotal), is: subscriptions, "subscriptions")
         findings.expect(
             groupRecords == Set(groups), "The index of groups differs from the records.")
+        let backlogged = records.filter {
+            sessions[$0].pointee.role.livesWithTenant && backlog($0).messages > 0
+        }
+        findings.expect(
+            tenantQueues.candidates.isSuperset(of: backlogged),
+            "A tenant's queue has messages, and its sink cannot list it.")
         for index in groups { sessions[index].pointee.leases?.checkInvariants(&findings) }
     }
 

@@ -15,11 +15,13 @@ extension InboxMachine {
     // MARK: Inserts
 
     /// Finds or creates the queues that a valid insert command names without an incarnation.
+    ///
+    /// It asks for no version. No earlier log has such a receiver, and a range that has not heard
+    /// of the upgrade yet would drop a message that its publisher takes for stored.
     @inline(never)
     func openTenantQueues(_ fields: FieldReader, _ position: ApplyPosition, _ output: MachineOutput)
     {
         found.mayLackTenantQueues = false
-        guard version.hasSinksForAllTenants else { return }
         var fields = fields
         let tenant = fields.slice16()
         var next = 0
