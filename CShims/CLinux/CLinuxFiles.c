@@ -22,9 +22,57 @@ static uint32_t crc_bytewise(uint32_t crc, const uint8_t *bytes, size_t count) {
     return crc;
 }
 
+// Multiplies two polynomials modulo that of the checksum. The top bit stands for x^0.
+static uint32_t crc_multiply(uint32_t left, uint32_t right) {
+    uint32_t product = 0;
+    for (; left != 0; left <<= 1) {
+        product ^= right & -(left >> 31);
+        right = (right >> 1) ^ (0x82F63B78u & -(right & 1));
+    }
+    return product;
+}
+
+// Returns x^(8 * count). Multiplying a checksum by it accounts for `count` later bytes.
+static uint32_t crc_shift(size_t count) {
+    uint32_t shift = 0x80000000u;
+    for (uint32_t power = 0x00800000u; count != 0; count >>= 1) {
+        if (count & 1) shift = crc_multiply(shift, power);
+        power = crc_multiply(power, power);
+    }
+    return shift;
+}
+
+uint32_t apus_crc32c_join(uint32_t first, uint32_t second, size_t count) {
+    return crc_multiply(first, crc_shift(count)) ^ second;
+}
+
 #if defined(__x86_64__)
+// Below this size, joining three checksums costs more than it saves.
+#define CRC_THIRDS_BYTES_MIN (64 << 10)
+
+// The instruction takes three cycles, but one can start in each. `third` is a multiple of 8.
+__attribute__((target("sse4.2"), noinline)) static uint32_t crc_in_thirds(
+    uint32_t crc, const uint8_t *bytes, size_t third) {
+    uint64_t sums[3] = {crc, 0, 0};
+    for (size_t offset = 0; offset < third; offset += 8) {
+        for (int part = 0; part < 3; part++) {
+            uint64_t word;
+            memcpy(&word, bytes + part * third + offset, 8);
+            sums[part] = __builtin_ia32_crc32di(sums[part], word);
+        }
+    }
+    uint32_t shift = crc_shift(third);
+    crc = crc_multiply((uint32_t)sums[0], shift) ^ (uint32_t)sums[1];
+    return crc_multiply(crc, shift) ^ (uint32_t)sums[2];
+}
+
 __attribute__((target("sse4.2"))) static uint32_t crc_by_instruction(
     uint32_t crc, const uint8_t *bytes, size_t count) {
+    if (__builtin_expect(count >= CRC_THIRDS_BYTES_MIN, 0)) {
+        size_t third = count / 24 * 8;
+        crc = crc_in_thirds(crc, bytes, third);
+        return crc_bytewise(crc, bytes + 3 * third, count - 3 * third);
+    }
     uint64_t wide = crc;
     for (; count >= 8; bytes += 8, count -= 8) {
         uint64_t word;
@@ -97,6 +145,8 @@ int64_t apus_file_read_all(int descriptor, void *bytes, size_t count, int64_t of
 }
 
 int apus_file_direct_flags(void) { return O_DIRECT | O_DSYNC; }
+
+int apus_file_uncached_flag(void) { return O_DIRECT; }
 
 int apus_file_sync(int descriptor) { return checked(fsync(descriptor)); }
 

@@ -13,6 +13,7 @@
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
+#include <stdio.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/ioctl.h>
@@ -433,12 +434,32 @@ int apus_spawn_close_from(posix_spawn_file_actions_t *actions, int first) {
 
 // The broker is linked with jemalloc, but tools and tests are not. jemalloc reads this
 // configuration at startup. It enables a background thread that returns long-unused memory to the
-// kernel. By default, a block of 8 MiB or more would be returned at once, and every buffer of a
-// large message would be faulted in again page by page.
+// kernel. Large blocks come from one arena, so that any thread reuses them. Otherwise the arena of
+// each thread would keep its own peak. The threshold is above the buffers of small messages.
 extern const char *malloc_conf;
-const char *malloc_conf = "background_thread:true,max_background_threads:1,oversize_threshold:0";
+const char *malloc_conf =
+    "background_thread:true,max_background_threads:1,oversize_threshold:655360";
 int mallctl(const char *name, void *old, size_t *old_size, void *new, size_t new_size)
     __attribute__((weak));
+
+static void set_arena(unsigned arena, const char *option, size_t value) {
+    char name[64];
+    snprintf(name, sizeof name, "arena.%u.%s", arena, option);
+    mallctl(name, NULL, NULL, &value, sizeof value);
+}
+
+void apus_keep_large_blocks(size_t milliseconds) {
+    if (!mallctl) return;
+    // The arena is created for its first block.
+    void *block = malloc(1 << 20);
+    unsigned arena = 0;
+    size_t size = sizeof arena;
+    if (block && mallctl("arenas.lookup", &arena, &size, &block, sizeof block) == 0) {
+        set_arena(arena, "dirty_decay_ms", milliseconds);
+        set_arena(arena, "oversize_threshold", SIZE_MAX);
+    }
+    free(block);
+}
 
 static int is_trimming = 0;
 

@@ -54,5 +54,14 @@ package enum ProcessMemory {
     /// on another thread. A loop that allocates in the meantime may have to wait for it.
     package static func trim() { apus_trim_memory() }
 
+    /// Lets the allocator reuse freed large blocks, unless the memory limit is so low that they
+    /// count. A fresh block costs a page fault for each page. `limit` is 0 for none.
+    package static func keepLargeBlocks(within limit: Int) {
+        apus_keep_large_blocks(limit == 0 || limit >= roomyBytesMin ? keptMilliseconds : 0)
+    }
+
+    private static var roomyBytesMin: Int { 1 << 30 }
+    /// As for all other blocks.
+    private static var keptMilliseconds: Int { 10_000 }
     private static var pageSize: Int { sysconf(Int32(_SC_PAGESIZE)) }
 }

@@ -26,4 +26,18 @@ struct ChecksumTests {
             #expect(Checksum.crc32c(Array(bytes[cut...]), from: first) == Self.naive(bytes))
         }
     }
+
+    @Test("long inputs have the same checksum, also when it is joined from two pieces")
+    func longInputs() {
+        var random = SeededRandom(seed: 2)
+        for count in [65_535, 65_536, 70_001] {
+            let bytes = (0..<count).map { _ in UInt8(random.below(256)) }
+            let (first, second) = (Checksum.crc32c(Array(bytes[..<5])), Array(bytes[5...]))
+            let sums = [
+                Checksum.crc32c(bytes), Checksum.crc32c(second, from: first),
+                Checksum.join(first, Checksum.crc32c(second), count: second.count),
+            ]
+            #expect(Set(sums) == [Self.naive(bytes)])
+        }
+    }
 }

@@ -88,6 +88,17 @@ struct DirectWriteTests {
         #expect(isSame && files.log.segmentCount > 1)
     }
 
+    @Test("groups that take several direct writes are read back between small ones")
+    func bulkWrites() throws {
+        let files = try LogOnFiles(segmentBytesMax: 16 << 20)
+        for size in [100, 2 * LogLimits.bulkBytes + 1, 100, LogLimits.bulkBytes - 4_096, 300_000] {
+            try files.log.appendAndSync([files.next(size)])
+        }
+        let recovery = try files.inspect()
+        let isSame = EntryLogTests.values(recovery) == files.values
+        #expect(isSame && recovery.damage.isEmpty && recovery.cut == nil)
+    }
+
     @Test("zeros are written one step ahead, and removed when the log is closed", needsDirectWrites)
     func zeros() throws {
         let files = try LogOnFiles.direct()

@@ -11,6 +11,8 @@
 // Computes the CRC32C (Castagnoli) of the bytes, continuing from `before`, the checksum of the
 // preceding bytes (initially 0). Uses the CPU's CRC instruction if there is one.
 uint32_t apus_crc32c(uint32_t before, const void *bytes, size_t count);
+// Returns the checksum of two consecutive pieces from their own. The second has `count` bytes.
+uint32_t apus_crc32c_join(uint32_t first, uint32_t second, size_t count);
 
 // Writes all parts at the offset, modifying `parts` as it goes. Returns 0 or a negated errno.
 int apus_file_write_all(int descriptor, struct iovec *parts, int count, int64_t offset);
@@ -18,6 +20,8 @@ int apus_file_write_all(int descriptor, struct iovec *parts, int count, int64_t 
 int64_t apus_file_read_all(int descriptor, void *bytes, size_t count, int64_t offset);
 // The flags of `open` for writes that bypass the page cache and are durable when they complete.
 int apus_file_direct_flags(void);
+// The flag for writes that bypass the page cache, but still need a sync.
+int apus_file_uncached_flag(void);
 int apus_file_sync(int descriptor);
 int apus_file_sync_data(int descriptor);
 int apus_file_truncate(int descriptor, int64_t size);

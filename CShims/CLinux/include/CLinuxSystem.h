@@ -141,6 +141,8 @@ uint64_t apus_thread_number(void);
 // Returns freed memory to the kernel on a separate thread. Does nothing if a trim is already
 // running.
 void apus_trim_memory(void);
+// Sets how long the allocator keeps a freed large block for reuse. Initially that is 0.
+void apus_keep_large_blocks(size_t milliseconds);
 
 // The soft and hard limits on open descriptors. Setting the soft limit returns 0 or a negated
 // errno.

@@ -11,6 +11,11 @@ package enum Checksum {
         return apus_crc32c(before, base, bytes.count)
     }
 
+    /// The checksum of two consecutive pieces, from their own. The second has `count` bytes.
+    package static func join(_ first: UInt32, _ second: UInt32, count: Int) -> UInt32 {
+        apus_crc32c_join(first, second, count)
+    }
+
     package static func crc32c(_ bytes: [UInt8], from before: UInt32 = 0) -> UInt32 {
         bytes.withUnsafeBytes { crc32c($0, from: before) }
     }

@@ -29,6 +29,9 @@ package enum CoverageMark: String, CaseIterable, Sendable {
     case sinkQuiet, quietSinkWoken, rotationWoken, rotationPassesFullLetters
     case rotationPurgedReadAhead
 
+    // Large entries
+    case largeEntryFetched, largeEntryServedFromLog, largeEntryReread
+
     /// Called on the thread that reaches a mark.
     package typealias Observer = @Sendable (CoverageMark) -> Void
 

@@ -13,6 +13,8 @@ package struct OpenFile: ~Copyable {
         case writing
         /// Must exist. Allows only `directWrite`. Some file systems refuse it.
         case writingDirectly
+        /// The same, but a write is durable only after a sync.
+        case writingUncached
         /// The file must not exist. Only its owner may read the new file.
         case creating
         /// May exist.
@@ -29,6 +31,7 @@ package struct OpenFile: ~Copyable {
             case .reading: O_RDONLY
             case .writing: O_RDWR
             case .writingDirectly: O_WRONLY | apus_file_direct_flags()
+            case .writingUncached: O_WRONLY | apus_file_uncached_flag()
             case .creating: O_RDWR | O_CREAT | O_EXCL
             case .locking: O_RDWR | O_CREAT
             }
@@ -79,6 +82,15 @@ package struct OpenFile: ~Copyable {
         }
         try check(Int32(clamping: min(result, 0)), "read")
         return bytes
+    }
+
+    /// Fills `bytes`, starting at `offset`. Returns false if the file ends earlier.
+    package func read(into bytes: UnsafeMutableRawBufferPointer, at offset: Int) throws(FileError)
+        -> Bool
+    {
+        let result = apus_file_read_all(descriptor, bytes.baseAddress, bytes.count, Int64(offset))
+        try check(Int32(clamping: min(result, 0)), "read")
+        return result == bytes.count
     }
 
     package func size() throws(FileError) -> Int {

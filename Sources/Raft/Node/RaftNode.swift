@@ -107,6 +107,11 @@ package struct RaftNode: ~Copyable {
     package var appliedIndex: UInt64 { log.applied }
     package var lastEntry: EntryID { log.last }
 
+    /// Returns nil if the entry is compacted, or after the end of the log.
+    package func term(ofEntry index: UInt64) -> UInt64? { try? log.term(at: index) }
+
+    package func contains(_ entry: EntryID) -> Bool { log.contains(entry) }
+
     var softState: SoftState { SoftState(leader: leader, role: role) }
     /// The current hard state, which may not be persisted yet.
     package var hardState: HardState { HardState(term: term, vote: vote, commit: log.committed) }

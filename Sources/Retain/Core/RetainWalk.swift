@@ -67,6 +67,11 @@ extension RetainMachine {
                     case .value(let record):
                         let goesOn = body(index.version(entry), record)
                         messagesLeft = goesOn ? messagesLeft - 1 : 0
+                    case .joined(let head, let tail):
+                        let goesOn = (Array(head) + tail).withUnsafeBytes {
+                            body(index.version(entry), .init(rebasing: $0[RetainKeys.valueHead...]))
+                        }
+                        messagesLeft = goesOn ? messagesLeft - 1 : 0
                     case .unknown: return .unread([UInt8](topic))
                     case .deleted: break
                     }

@@ -28,7 +28,7 @@ final class RigConsensus {
         options.orphanTimeouts = 5
         let (log, recovery) = disk.open()
         if rig.mimicsShell { options.epoch = disk.epoch }
-        self.log = SimulatedLogPort(log)
+        self.log = SimulatedLogPort(log, on: disk.disk)
         snapshots = SimulatedSnapshotPort(stage, seed: seed ^ 0x5A4E)
         machine = ConsensusMachine(
             address: address, sendBuffer: sendBuffer, logPort: self.log, snapshots: snapshots,
@@ -83,6 +83,7 @@ final class RigConsensus {
             preconditionFailure("\(error)")
         }
         for batch in log.takeWritten() { machine.complete(batch) }
+        log.completeReads(for: machine)
         snapshots.work(for: machine, at: step)
         machine.endTurn(now: now)
     }

@@ -10,7 +10,7 @@ final class RigDisk: RangeSource {
 
     let node: NodeID
     let store = MemoryStateStore()
-    private let disk: SimulatedDisk
+    let disk: SimulatedDisk
     private(set) var epoch: LivenessEpoch
     /// Nil until the node has run.
     var clockRecord: ClockRecord?
@@ -60,7 +60,7 @@ final class RigDisk: RangeSource {
         do throws(StoreError) {
             let opened = try EntryLog.open(
                 disk, as: LogIdentity(cluster: ClusterID(high: 1, low: 1), node: node),
-                segmentBytesMax: 1 << 20)
+                segmentBytesMax: 1 << 20, largeBytesMin: 8 << 10)
             precondition(isDamaged || opened.recovery.damage.isEmpty, "\(opened.recovery.damage)")
             return (opened.log, opened.recovery)
         } catch {

@@ -7,13 +7,16 @@ extension RangeClient {
     /// what `tail` writes. The record is not copied, and is released when the command is applied.
     package func propose(
         _ store: StoreKind, key: RawSpan, token: UInt64, now: Instant, record: LargeRecord,
-        head: (inout ByteWriter) -> Void, tail: (inout ByteWriter) -> Void
+        mayExceedLimits: Bool = false, head: (inout ByteWriter) -> Void,
+        tail: (inout ByteWriter) -> Void
     ) -> ProposalRefusal? {
         if isFenced { return .fenced }
         if key.byteCount > RangeLimits.keyBytesMax { return .tooLarge }
         guard let route = route(store, key) else { return .noRange }
-        guard route.waitingCommands < RangeLimits.waitingCommandsMax,
-            route.waitingBytes < RangeLimits.waitingBytesMax
+        guard
+            mayExceedLimits
+                || route.waitingCommands < RangeLimits.waitingCommandsMax
+                    && route.waitingBytes < RangeLimits.waitingBytesMax
         else { return .tooManyWaiting }
         let batch = addBatch(to: route, now: now)
         batch.bytes.append(lengthPrefixed32: key)

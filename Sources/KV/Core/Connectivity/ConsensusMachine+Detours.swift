@@ -94,6 +94,7 @@ extension ConsensusMachine {
 extension MessageKind {
     fileprivate var takesDetours: Bool {
         self == .raft || self == .nodeAlive || self == .snapshotPart || self == .snapshotStatus
-            || self == .replicaQuery || self == .replicaGone
+            || self == .replicaQuery || self == .replicaGone || self == .largeWanted
+            || self == .largePart
     }
 }

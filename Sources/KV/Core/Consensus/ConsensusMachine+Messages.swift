@@ -56,15 +56,26 @@ extension ConsensusMachine {
             if shouldIgnore(message, group) { return }
             if detectFork(in: message, group, from: sender.node) { return }
             wake(group)
-            if group.node.receive(message) == .refused {
-                countDamagedFrame()
-                revealEnd(after: message, group)
-                recordLostEntries(group, message)
+            let hasStub = message.entries.contains { $0.mayBeStub }
+            if message.kind == .append, hasStub || !group.held.isEmpty {
+                hold(message, group, from: sender)
+            } else if !hasStub {
+                step(message, group)
             }
-            markDirty(group)
         } catch {
             countDamagedFrame()
         }
+    }
+
+    /// Passes a message from another node to Raft.
+    @inline(__always)
+    func step(_ message: RaftMessage, _ group: RangeGroup) {
+        if group.node.receive(message) == .refused {
+            countDamagedFrame()
+            revealEnd(after: message, group)
+            recordLostEntries(group, message)
+        }
+        markDirty(group)
     }
 
     /// Election timeouts for which a leader may keep relying on lost entries before the replica is

@@ -32,10 +32,12 @@ extension ConsensusMachine {
         }
         uninitializedReplicas[range] = nil
         if covered.index <= AppliedState.firstIndex { persistCommitIndexes(of: home) }
+        let entries = recovered[range]
         let log = openLog(covered, opened.members.configuration, of: own, promised)
         let group = RangeGroup(
             home: home, log: log, node: RaftNode(options(of: own, covered), reading: log),
             members: opened.members, covered: covered, history: opened.history)
+        if let entries { addBodies(of: entries, to: group) }
         group.heardAt = peers.ticks
         if isFromDisk { group.leaderCommit = .max }
         groups[range] = group
@@ -49,6 +51,16 @@ extension ConsensusMachine {
         }
         markDirty(group)
         endReceiving(covered)
+    }
+
+    private func addBodies(of found: LogRecovery.Range, to group: RangeGroup) {
+        for (position, entry) in found.entries.enumerated() {
+            let id = EntryID(term: entry.term, index: found.firstIndex + UInt64(position))
+            guard let place = entry.place, let stub = EntryStub(payload: entry.bytes),
+                id.index > group.log.base.index, group.node.contains(id)
+            else { continue }
+            group.bodies.insert(EntryBodies.Body(id: id, stub: stub, place: place))
+        }
     }
 
     /// Whether the local replica may have lost a vote or an entry that other members rely on. If

@@ -9,9 +9,16 @@ package protocol LogPort: AnyObject {
     func write(_ batch: LogBatch)
     /// How far the log has been synced.
     var syncedMark: LogMark { get }
+    /// Reads a part of a large entry for another node. `ConsensusMachine.completeLogRead` follows.
+    func read(_ place: LogPlace, for node: NodeID)
 }
 
 extension LogPort {
+    /// For a node without `LargeMemory`, whose entries never leave memory.
+    package func read(_ place: LogPlace, for node: NodeID) {
+        invariantFailed("this log cannot be read")
+    }
+
     package var syncedMark: LogMark { .zero }
 }
 
@@ -105,6 +112,9 @@ package final class ConsensusMachine {
     var snapshotOffers = SnapshotOffers()
     var traffic = SnapshotTraffic()
     var recovery = RecoveryState()
+    var large: LargeReplication
+    /// The time of the last `endTurn`.
+    private(set) var lastTurn = Instant.zero
     /// For each range, the highest replica ID that has been removed from this node.
     var removed: [RangeID: UInt64]
     /// Ranges whose local replica was removed in the current epoch. Their next replica is certainly
@@ -137,6 +147,7 @@ package final class ConsensusMachine {
         self.sendBuffer = sendBuffer
         logBatcher = LogBatcher(logPort: logPort, relaxedStores: options.relaxedStores)
         snapshotPort = snapshots
+        large = LargeReplication(on: address.node)
         health = MachineHealth(options, recovery)
         self.awaited = awaited
         removed = recovery.removed
@@ -222,6 +233,10 @@ package final class ConsensusMachine {
     ) throws(ByteShortage) {
         if kind == .raft {
             try receiveMessage(body, &reader, from: sender)
+        } else if kind == .largeWanted {
+            serve(try LargeWanted(body, reader: &reader), to: sender)
+        } else if kind == .largePart {
+            try receiveEntryPart(body, from: sender)
         } else if kind == .snapshotPart {
             receivePart(try SnapshotPartMessage(body, reader: &reader), from: sender)
         } else if kind == .snapshotStatus {
@@ -265,6 +280,7 @@ package final class ConsensusMachine {
             }
             // Followers may have caught up even though nothing new was written.
             trim(group)
+            if !group.bodies.isEmpty || !group.held.isEmpty { reviewLargeEntries(of: group) }
             markDirty(group)
         }
         if fitness.isHandingOver { handOver() }
@@ -272,6 +288,7 @@ package final class ConsensusMachine {
 
     /// Called when a batch has reached its required durability.
     package func complete(_ batch: LogBatch) {
+        if batch.largeBytes > 0 { recordWritten(batch) }
         for write in logBatcher.complete(batch, tick: peers.ticks) {
             completeWrite(of: write.message, write.group)
         }
@@ -284,6 +301,7 @@ package final class ConsensusMachine {
     var diskStallTicks: Int { logBatcher.stallTicks(at: peers.ticks) }
 
     var syncedMark: LogMark { logBatcher.syncedMark }
+    var logPort: any LogPort { logBatcher.logPort }
 
     func takeDiskTimes(at now: Instant) -> (sample: Duration?, stall: Duration) {
         logBatcher.takeTimes(at: now)
@@ -310,19 +328,22 @@ package final class ConsensusMachine {
     /// Processes the pending output of all groups and submits this turn's log batches. Afterwards
     /// the send buffer holds all messages of the turn.
     package func endTurn(now: Instant = .zero) {
+        lastTurn = now
         agenda.reviewWatches(now: now)
         while let group = agenda.nextDirty() {
             if health.isDiskLate, !group.isClosed { group.applyUnwritten() }
-            if !group.isClosed, group.node.hasReady { settle(group) }
+            // The home worker must not be sent the old place of a body that is being moved.
+            if !group.isClosed, group.node.hasReady, group.bodies.movingCount == 0 { settle(group) }
             measureCommits(of: group, now: now)
             agenda.watch(group, now: now)
         }
+        if !large.residents.isEmpty || large.intake.nextDeadline <= now { endLargeTurn() }
         logBatcher.submit(tick: peers.ticks, now: now)
         if !peers.nodes.isEmpty { applyDetours() }
     }
 
     /// When `endTurn` must be called even if no event occurs.
-    package var nextDeadline: Instant { agenda.nextDeadline }
+    package var nextDeadline: Instant { min(agenda.nextDeadline, large.intake.nextDeadline) }
 
     func markDirty(_ group: RangeGroup) { agenda.markDirty(group) }
 
@@ -339,7 +360,13 @@ package final class ConsensusMachine {
         }
         // If there is no group, the replica has been removed.
         var result = ProposalResult.dropped
-        if let group = groups[range], group.takesProposals(from: home) {
+        if let ticket = marks.bodyTicket {
+            let group = groups[range].flatMap { $0.takesProposals(from: home) ? $0 : nil }
+            let refused = try proposeLarge(entry, ticket: ticket, to: group)
+            if let group { markDirty(group) }
+            guard let refused else { return metrics.proposals += 1 }
+            entry = refused
+        } else if let group = groups[range], group.takesProposals(from: home) {
             result = group.propose(entry, tick: peers.ticks)
             if marks.isTransient, case .appended(let id) = result { noteTransient(id, of: group) }
             markDirty(group)
@@ -371,10 +398,10 @@ package final class ConsensusMachine {
             let position = LogPosition(index: covered.index, term: covered.term)
             if group.unwritten.drop(through: covered.index) {
                 batch(for: covered.range).reset(covered.range, to: position)
-            } else {
-                batch(for: covered.range).compact(covered.range, through: position)
+                group.compactedIndex = covered.index
             }
             trim(group)
+            compactLog(of: group)
         }
         resumeSending(covered, group)
     }
@@ -456,11 +483,13 @@ package final class ConsensusMachine {
     /// quorum. This is done only while such entries make up less than half of the log; otherwise
     /// the rewriting would never stop.
     package func moveTails(of ranges: [RangeID], logBytes: Int) {
+        for group in ranges.compactMap({ groups[$0] }) { dropCoveredBodies(of: group) }
         guard logBytes > 2 * groups.values.reduce(0, { $0 + $1.tailBytes }) else { return }
         for range in ranges {
             guard let group = groups[range], !logBatcher.isWriting(group), group.unwritten.isEmpty,
                 group.node.appliedIndex == group.covered.index,
                 group.log.lastIndex > group.covered.index,
+                group.log.lastIndex == group.node.stableIndex,
                 let tail = try? group.log.entries(
                     group.covered.index + 1..<group.log.lastIndex + 1, weightMax: .max)
             else { continue }
@@ -482,6 +511,8 @@ package final class ConsensusMachine {
             if entry.kind != .command {
                 committed.isMembershipChange = true
                 payload = change(entry, of: group)
+            } else if entry.mayBeStub {
+                payload = locate(entry, of: group, in: &committed)
             } else if let buffers = sendBuffer.buffers, payload.count >= buffers.bytesMin,
                 CommitNoticePolicy.startsWithCommands(payload.span.bytes)
             {

@@ -29,7 +29,7 @@ struct LogBatcher: ~Copyable {
         case pending
     }
 
-    private let logPort: any LogPort
+    let logPort: any LogPort
     /// See `ConsensusOptions.relaxedStores`.
     private let relaxedStores: Set<StoreKind>
     /// This turn's batches: one for records that need an fsync, and one for records that do not.
@@ -91,9 +91,9 @@ struct LogBatcher: ~Copyable {
                     commit: state.commit), of: group.range)
         }
         if !group.unwritten.isEmpty {
-            Self.put(group.unwritten.takeAll(), of: group.range, into: batch)
+            Self.put(group.unwritten.takeAll(), of: group, into: batch)
         }
-        Self.put(message.entries, of: group.range, into: batch)
+        Self.put(message.entries, of: group, into: batch)
         waiting[batch.token, default: []].append(PendingWrite(group: group, message: message))
         return .pending
     }
@@ -103,17 +103,24 @@ struct LogBatcher: ~Copyable {
         let batch = batch(for: group.range)
         batch.compact(
             group.range, through: LogPosition(index: group.covered.index, term: group.covered.term))
-        Self.put(tail, of: group.range, into: batch)
+        group.compactedIndex = group.covered.index
+        Self.put(tail, of: group, into: batch)
         // Mark the batch as pending, so that the entries are not rewritten again before it is on
         // disk.
         group.lastToken = batch.token
         waiting[batch.token] = waiting[batch.token] ?? []
     }
 
-    private static func put(_ entries: [RaftEntry], of range: RangeID, into batch: LogBatch) {
-        guard let first = entries.first else { return }
-        batch.beginEntries(of: range, at: first.index)
+    private static func put(_ entries: [RaftEntry], of group: RangeGroup, into batch: LogBatch) {
+        var hasRecord = false
         for entry in entries {
+            if entry.mayBeStub, entry.stub != nil {
+                group.bodies.write(entry.id, of: group.range, into: batch)
+                hasRecord = false
+                continue
+            }
+            if !hasRecord { batch.beginEntries(of: group.range, at: entry.index) }
+            hasRecord = true
             entry.payload.withRawSpan {
                 batch.appendEntry(term: entry.term, kind: entry.kind.rawValue, $0)
             }

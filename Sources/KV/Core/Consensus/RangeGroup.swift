@@ -54,6 +54,10 @@ final class RangeGroup {
     var commitTimer = CommitTimer()
     private var commitNotices = CommitNoticePolicy()
     var unwritten = UnwrittenEntries()
+    var bodies = EntryBodies()
+    var held = HeldAppends()
+    /// The log on disk has dropped the entries up to this one.
+    var compactedIndex: UInt64
 
     init(
         home: WorkerAddress, log: MemoryLog, node: consuming RaftNode, members: GroupMembers,
@@ -63,6 +67,7 @@ final class RangeGroup {
         range = covered.range
         self.home = home
         self.log = log
+        compactedIndex = log.base.index
         commitTimer.reset(last: node.lastEntry.index)
         self.node = node
         self.members = members
@@ -134,7 +139,7 @@ final class RangeGroup {
         let count = log.lastIndex - log.base.index
         guard count > 0, log.lastIndex > covered.index else { return 0 }
         let tail = min(log.lastIndex - covered.index, count)
-        return log.byteCount * Int(tail) / Int(count)
+        return log.byteCount * Int(tail) / Int(count) + bodies.byteCount(after: covered.index)
     }
 
     /// The index of the last entry on this node's disk that another replica's term history shows to

@@ -8,6 +8,8 @@ import Base
 ///   entry:                  tail u64 (8 bytes of the key after the shared prefix) | block
 ///   block (one allocation): key length u32 | flags, value length u32 | key | value
 /// ```
+/// In a layer, a value may end with the address of a `LargeRecord`, which continues it.
+///
 /// As a layer over a store (`isLayer`), the engine holds the changes since the store was last
 /// written. Deleting a key that may exist in the store leaves a tombstone.
 ///
@@ -67,10 +69,11 @@ package final class MemoryEngine: Engine {
     /// Entries in a chunk: insertion moves half a kilobyte at most.
     static let chunkEntries = 64
     /// Flags stored above a value's length: the key is deleted; the key is not in the underlying
-    /// store.
+    /// store; the value ends with a record.
     private static let deletedFlag: UInt32 = 1 << 31
     private static let newFlag: UInt32 = 1 << 30
-    private static let lengthMask: UInt32 = newFlag - 1
+    private static let recordFlag: UInt32 = 1 << 29
+    private static let lengthMask: UInt32 = recordFlag - 1
     /// The memory overhead of one entry in addition to its key and value.
     private static let blockOverhead = 8 + 16 + MemoryLayout<Entry>.stride
 
@@ -84,6 +87,8 @@ package final class MemoryEngine: Engine {
     package private(set) var count = 0
     /// The memory used by all pairs and tombstones.
     package private(set) var byteCount = 0
+    /// The values that end with a record.
+    private(set) var recordCount = 0
     private let isLayer: Bool
 
     package init(isLayer: Bool = false) {
@@ -107,7 +112,11 @@ package final class MemoryEngine: Engine {
             delete: { key in delete(key) },
             join: { key, head, tail, isNew in
                 put(key, head, isNew: isNew)
-                extendValue(of: key.borrowedBytes, by: tail)
+                if isLayer, let record = batch.entry?.slice(tail) {
+                    extendValue(of: key.borrowedBytes, by: record)
+                } else {
+                    extendValue(of: key.borrowedBytes, by: tail)
+                }
             })
     }
 
@@ -116,6 +125,9 @@ package final class MemoryEngine: Engine {
             let found = position(key)
             guard found.isFound else { return isLayer ? .unknown : .deleted }
             let block = chunks[found.chunk].entries[found.index].block
+            if let (head, record) = Self.parts(block) {
+                return .joined(head: head, tail: record.takeUnretainedValue().bytes)
+            }
             return Self.isDeleted(block) ? .deleted : .value(Self.value(block))
         }
     }
@@ -133,7 +145,7 @@ package final class MemoryEngine: Engine {
             let isKnown = found.isFound
             let isNew =
                 isKnown
-                && Self.flags(chunks[found.chunk].entries[found.index].block) == Self.newFlag
+                && Self.flags(chunks[found.chunk].entries[found.index].block) & Self.newFlag != 0
             if isLayer, !isNew {
                 put(key, UnsafeRawBufferPointer(start: nil, count: 0), flags: Self.deletedFlag)
             } else if isKnown {
@@ -180,7 +192,26 @@ package final class MemoryEngine: Engine {
         key(block).count + value(block).count + blockOverhead
     }
 
+    /// Returns nil unless the value ends with a record.
+    @inline(__always)
+    private static func parts(_ block: UnsafeMutableRawPointer)
+        -> (head: UnsafeRawBufferPointer, record: Unmanaged<LargeRecord>)?
+    {
+        guard flags(block) & recordFlag != 0 else { return nil }
+        let value = value(block)
+        let count = value.count - MemoryLayout<UnsafeRawPointer>.size
+        let address = value.loadUnaligned(fromByteOffset: count, as: UnsafeRawPointer.self)
+        return (UnsafeRawBufferPointer(rebasing: value[..<count]), .fromOpaque(address))
+    }
+
+    @inline(never)
+    private func release(_ record: Unmanaged<LargeRecord>) {
+        byteCount -= record.takeRetainedValue().count
+        recordCount -= 1
+    }
+
     private func free(_ block: UnsafeMutableRawPointer) {
+        if let (_, record) = Self.parts(block) { release(record) }
         allocator.free(block, size: 8 &+ Self.key(block).count &+ Self.value(block).count)
     }
 
@@ -199,6 +230,18 @@ package final class MemoryEngine: Engine {
             (block + 8 + key.count).copyMemory(from: base, byteCount: value.count)
         }
         return block
+    }
+
+    @inline(never)
+    fileprivate static func join(_ head: UnsafeRawBufferPointer, _ tail: UnsafeRawBufferPointer)
+        -> [UInt8]
+    {
+        [UInt8](unsafeUninitializedCapacity: head.count + tail.count) { buffer, count in
+            let bytes = UnsafeMutableRawBufferPointer(buffer)
+            bytes.copyMemory(from: head)
+            UnsafeMutableRawBufferPointer(rebasing: bytes[head.count...]).copyMemory(from: tail)
+            count = head.count + tail.count
+        }
     }
 
     // MARK: Search
@@ -398,6 +441,20 @@ package final class MemoryEngine: Engine {
         free(old)
     }
 
+    /// The same without a copy.
+    @inline(never)
+    private func extendValue(of key: UnsafeRawBufferPointer, by record: LargeRecord) {
+        withUnsafeBytes(of: Unmanaged.passRetained(record).toOpaque()) {
+            extendValue(of: key, by: $0)
+        }
+        let found = position(key)
+        let block = chunks[found.chunk].entries[found.index].block
+        let word = block.load(fromByteOffset: 4, as: UInt32.self)
+        block.storeBytes(of: word | Self.recordFlag, toByteOffset: 4, as: UInt32.self)
+        byteCount += record.count
+        recordCount += 1
+    }
+
     /// Splits a full chunk in two. When appending at the end, the old chunk stays almost full, so
     /// that ascending keys fill their chunks.
     private func halve(_ chunk: Int, insertingAt index: Int) {
@@ -474,7 +531,12 @@ package final class MemoryEngine: Engine {
                 let block = chunks[chunk].entries[index].block
                 let key = RawSpan(_unsafeBytes: Self.key(block))
                 if let end = bounds.end, KeyOrder.compare(end, key) <= 0 { return }
-                if !body(key, Self.isDeleted(block) ? nil : Self.value(block)) { return }
+                if let (head, record) = Self.parts(block) {
+                    let value = Self.join(head, record.takeUnretainedValue().bytes)
+                    if !value.withUnsafeBytes({ body(key, $0) }) { return }
+                } else if !body(key, Self.isDeleted(block) ? nil : Self.value(block)) {
+                    return
+                }
                 index += 1
             }
             chunk += 1
@@ -488,6 +550,7 @@ extension Engine {
     package func look(_ key: RawSpan) -> MemoryEngine.Lookup {
         switch find(key) {
         case .value(let value): .value([UInt8](value))
+        case .joined(let head, let tail): .value(MemoryEngine.join(head, tail))
         case .deleted: .deleted
         case .unknown: .unknown
         }

@@ -51,7 +51,7 @@ extension ConsensusMachine {
         }
         // Without a quorum that has room, new messages are refused, and entries mostly free space.
         if !pausedReplicas.isDiskFull, hasQuorum(group, without: fullPeers.contains) {
-            fullPeers.charge(message.entries.payloadByteCount, to: node)
+            fullPeers.charge(message.entries.storedByteCount, to: node)
         }
         return false
     }

@@ -44,7 +44,7 @@ struct PausedReplicas {
         // Of two consecutive appends of a backlog, one is at least half full. New entries and a
         // short backlog pass, so that deleting works when all disks are full.
         if isAtFloor, message.index < message.commit,
-            message.entries.payloadByteCount >= options.messageBytesMax / 2
+            message.entries.storedByteCount >= options.messageBytesMax / 2
         {
             refusingUntil[range] = tick + FullDiskLimits.refusalTimeouts * options.electionTicks
         }

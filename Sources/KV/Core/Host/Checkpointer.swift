@@ -156,6 +156,9 @@ struct Checkpointer: ~Copyable {
     @inline(__always)
     var layerBytes: Int { layers.reduce(0) { $0 + $1.byteCount } }
 
+    /// Whether the next checkpoint releases `LargeRecord`s.
+    var holdsRecords: Bool { layers.contains { $0.holdsRecords } }
+
     /// Whether a checkpoint is being written.
     var isWriting: Bool { checkpoint != nil }
 

@@ -35,6 +35,8 @@ package enum EntryKind: UInt8, Sendable, CaseIterable {
     case replacement = 71
     /// Not in the log: an `OwnerResyncDone`.
     case ownerResync = 72
+    /// Not in the log: a batch of commands in a `LargeRecord` that the queue holds. No payload.
+    case largeCommands = 73
 }
 
 /// One item of a replica's queue, or of a log entry.

@@ -19,6 +19,10 @@ struct HostQueue: ~Copyable {
     /// The same for each `LargeBatch`, whose item has an empty payload.
     private var batches: ArraySlice<[UInt8]> = []
     private var attachedBytes = 0
+    /// The records of large entries and batches, in the order of their items.
+    private var records: [LargeRecord] = []
+    /// While this is set, `next` returns nothing.
+    private(set) var isPaused = false
     /// Set if the item that `next` returned last is a `LargeBatch`, to which it then refers.
     private var batch: [UInt8]?
 
@@ -44,6 +48,18 @@ struct HostQueue: ~Copyable {
         attachedBytes -= entry.count
         return entry
     }
+
+    mutating func attach(_ record: LargeRecord) { records.append(record) }
+
+    mutating func takeRecord() -> LargeRecord { records.removeFirst() }
+
+    /// Puts back the item that `next` returned last, until `resume`.
+    mutating func pause() {
+        putBack()
+        isPaused = true
+    }
+
+    mutating func resume() { isPaused = false }
 
     mutating func append(largeBatch: [UInt8], from address: WorkerAddress) {
         batches.append(largeBatch)
@@ -88,7 +104,7 @@ struct HostQueue: ~Copyable {
     /// The next item of this turn; its bytes are valid until the next call.
     mutating func next() -> HostItem? {
         batch = nil
-        guard offset < current.count else { return nil }
+        guard offset < current.count, !isPaused else { return nil }
         let span = RawSpan(_unsafeBytes: current.bytes)
         var reader = ByteReader(offset: offset, end: span.byteCount)
         do throws(ByteShortage) {

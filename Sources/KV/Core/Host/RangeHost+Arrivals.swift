@@ -52,6 +52,10 @@ extension RangeHost {
                 try receiveReplacement(kind, body, from: sender)
             } else if let update = Self.update(kind) {
                 try receiveUpdate(update, body, from: sender)
+            } else if kind == .batchOffer {
+                try receiveOffer(body, from: sender)
+            } else if kind == .largePart {
+                try receiveBatchPart(body, from: sender)
             } else {
                 try receiveMessage(kind, body, from: sender)
             }
@@ -86,15 +90,9 @@ extension RangeHost {
         let range = try reader.readRangeID(body)
         let start = kind == .refused ? reader.offset : 0
         var head = ByteReader(body)
-        if kind == .committed, let ticket = try CommittedEntry(body, reader: &head).ticket {
-            guard sender.node == address.node, let entry = sendBuffer.buffers?.take(ticket) else {
-                throw ByteShortage()
-            }
-            if let replica = replicaByID[range] {
-                replica.queue.attach(entry)
-            } else {
-                checkpointer.moves.arrival(of: range)?.queue.attach(entry)
-            }
+        if kind == .committed {
+            let entry = try CommittedEntry(body, reader: &head)
+            if entry.isByReference { try attach(entry, from: sender) }
         }
         guard let replica = replicaByID[range] else {
             let isHeld = holdForArrival(kind, of: range, from: sender) {
@@ -104,6 +102,33 @@ extension RangeHost {
             return
         }
         enqueue(kind, from: sender, replica) { $0.append(body.extracting(start..<reader.end)) }
+    }
+
+    /// Gives the queue the bytes of an entry that has come by ticket.
+    private func attach(_ entry: CommittedEntry, from sender: WorkerAddress) throws(ByteShortage) {
+        guard sender.node == address.node else { throw ByteShortage() }
+        let replica = replicaByID[entry.range]
+        let arrival = replica == nil ? checkpointer.moves.arrival(of: entry.range) : nil
+        if let ticket = entry.ticket {
+            guard let bytes = sendBuffer.buffers?.take(ticket) else { throw ByteShortage() }
+            replica?.queue.attach(bytes)
+            arrival?.queue.attach(bytes)
+        } else if case .deposited(let ticket)? = entry.large {
+            guard let record = sendBuffer.large?.take(ticket) else { throw ByteShortage() }
+            replica?.queue.attach(record)
+            arrival?.queue.attach(record)
+        }
+    }
+
+    @inline(__always)
+    func isBusy(_ replica: RangeReplica) -> Bool {
+        replica.queue.isFull || checkpointer.isBehindDisk || isOutOfDisk(replica)
+    }
+
+    /// The node needs `system` to start, and its operator to manage it.
+    @inline(__always)
+    func isOutOfDisk(_ replica: RangeReplica) -> Bool {
+        checkpointer.isDiskExhausted && replica.descriptor.id.store != .system
     }
 
     @inline(never)
@@ -132,11 +157,7 @@ extension RangeHost {
             refuse(envelope, .notLeader, to: sender)
             return
         }
-        // The node needs `system` to start, and its operator to manage it.
-        let isBusy =
-            replica.queue.isFull || checkpointer.isBehindDisk
-            || checkpointer.isDiskExhausted && envelope.range.store != .system
-        switch isBusy ? .busy : fault?.arrival() ?? .taken {
+        switch isBusy(replica) ? .busy : fault?.arrival() ?? .taken {
         case .taken:
             guard let largeBatch else {
                 return enqueue(.commands, from: sender, replica) { $0.append(body) }

@@ -69,8 +69,11 @@ extension RangeHost {
 
     @inline(never)
     private func annotate(_ item: HostItem, of replica: RangeReplica) {
+        annotate(UnsafeMutableRawBufferPointer(mutating: payload(of: item, replica)), of: replica)
+    }
+
+    func annotate(_ batch: UnsafeMutableRawBufferPointer, of replica: RangeReplica) {
         guard replica.descriptor.id.store == .inbox else { return }
-        let batch = UnsafeMutableRawBufferPointer(mutating: payload(of: item, replica))
         let bytes = RawSpan(_unsafeBytes: UnsafeRawBufferPointer(batch))
         var reader = ByteReader(offset: CommandEnvelope.headBytes, end: batch.count)
         // Each command follows its key.
@@ -134,13 +137,14 @@ extension RangeHost {
             invariantFailed("a committed entry of \(replica.descriptor.id) cannot be read")
         }
         checkpointer.noteEntry(at: now)
+        if case .some = entry.large { return applyLarge(entry, to: replica) }
         guard entry.ticket != nil else {
             return apply(entry, message.extracting(reader.offset..<reader.end), to: replica)
         }
         return replica.queue.takeAttached().withRawSpan { apply(entry, $0, to: replica) }
     }
 
-    private func apply(_ entry: CommittedEntry, _ bytes: RawSpan, to replica: RangeReplica) -> Int {
+    func apply(_ entry: CommittedEntry, _ bytes: RawSpan, to replica: RangeReplica) -> Int {
         var reader = ByteReader(bytes)
         var applied = 1
         do throws(ByteShortage) {
@@ -177,7 +181,7 @@ extension RangeHost {
     /// Applies one committed item. The steps are the same on every replica and in this order:
     /// apply, store the writes with the index, and only then send. No effect is visible before the
     /// item is committed.
-    private func apply(
+    func apply(
         _ kind: EntryKind, _ bytes: RawSpan, from sender: WorkerAddress, to replica: RangeReplica
     ) -> Int {
         replica.appliedIndex += 1
@@ -202,7 +206,7 @@ extension RangeHost {
                 replica.machine.begin(node, epoch, at: position, output: output)
                 processOutput(replica)
             case .query, .message, .committed, .refused, .leadership, .permit, .ownerResync,
-                .checkpointRequest, .replacement:
+                .checkpointRequest, .replacement, .largeCommands:
                 throw ByteShortage()
             }
             return 1

@@ -119,6 +119,7 @@ extension RangeHost {
         replica.installedIndex = state.logIndex
         if hasMoved { return openArrived(replica) }
         if let old = replicaByID[state.descriptor.id] {
+            old.queue.resume()
             swap(&replica.queue, &old.queue)
             detach(old)
             replica.clock = old.clock
@@ -153,6 +154,8 @@ extension RangeHost {
         let range = old.descriptor.id
         refuseWaiting(old)
         checkpointer.cancelReads(of: range)
+        largeReads.cancel(range)
+        old.queue.resume()
         verifier.forget(range)
         replicas.removeAll { $0 === old }
         replicaByID[range] = nil

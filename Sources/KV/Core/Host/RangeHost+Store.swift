@@ -27,6 +27,7 @@ extension RangeHost {
         let reads = replica.reads
         replica.reads = []
         for read in reads {
+            if read.recordBytes > 0, delays(read, of: replica) { continue }
             var missing: [Int] = []
             var position = -1
             let values = MachineRead.collect(read.keys, bytesMax: read.bytesMax) { key in
@@ -43,8 +44,7 @@ extension RangeHost {
                 return nil
             }
             guard !missing.isEmpty, checkpointer.hasStore else {
-                replica.machine.completeRead(read.token, values: values, output: output)
-                processOutput(replica)
+                complete(read, values, replica)
                 continue
             }
             checkpointer.beginRead(
@@ -67,10 +67,19 @@ extension RangeHost {
             replica.reads.append(read.request)
             return activate(replica)
         }
-        replica.machine.completeRead(read.request.token, values: read.values, output: output)
-        processOutput(replica)
+        complete(read.request, read.values, replica)
         // A split may have been waiting for this copy.
         if replica.hasWork { activate(replica) }
+    }
+
+    @inline(__always)
+    private func complete(_ read: MachineRead, _ values: [[UInt8]?], _ replica: RangeReplica) {
+        if read.recordBytes > 0 {
+            completeRecordRead(read, value: values[0], replica)
+        } else {
+            replica.machine.completeRead(read.token, values: values, output: output)
+        }
+        processOutput(replica)
     }
 
     /// Makes the values of a read current. Returns false if it must be repeated.

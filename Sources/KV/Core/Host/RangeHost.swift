@@ -80,6 +80,11 @@ package final class RangeHost {
     /// The unfinished work of the last split, and the requests for splits and transfers.
     var splits = SplitProgress()
     var changes = RangeChangeTable()
+    /// Each offer has its envelope.
+    var largeBatches: LargeIntake<[UInt8]>
+    var largeReads = LargeReads()
+    /// When `reviewLargeRecords` is next needed.
+    var largeDue = Instant.distantFuture
     var turnNumber: UInt64 = 0
     var random: SeededRandom
     /// Called with each command for an inbox range before its leader logs it. It may change the
@@ -105,6 +110,7 @@ package final class RangeHost {
         checkpointer = Checkpointer(storePort: storePort)
         self.address = address
         responses = OpenResponses(node: address.node)
+        largeBatches = LargeIntake(.proposals, on: address.node)
         self.workers = workers
         self.sendBuffer = sendBuffer
         self.map = map
@@ -265,6 +271,7 @@ package final class RangeHost {
         if responses.slow.hasWaiting { serveWaitingQueries() }
         if earliestDue <= self.steadyTime { proposeDue() }
         if leasesDue <= now { runPeriodicTasks() }
+        if largeDue <= now { reviewLargeRecords() }
         if checkpointer.hasReplacements { replaceIfPossible() }
         if checkpointer.nextReview <= now { checkpointer.review(replicas, now: now) }
         if checkpointer.isCheckpointDue { checkpointer.beginCheckpoint(of: replicas) }
@@ -313,6 +320,7 @@ package final class RangeHost {
                 requestRead(replica)
             }
             if isHeldUp { splits.isAwaited = true }
+            isHeldUp = isHeldUp || replica.queue.isPaused
             guard isHeldUp ? !replica.reads.isEmpty : replica.hasWork else { continue }
             if isServed, budget <= 0 { last = replica } else { activate(replica) }
         }
@@ -328,7 +336,7 @@ package final class RangeHost {
     package func nextDeadline(now: Instant, steadyTime: WallTime) -> Instant {
         if !delayed.isEmpty || !active.isEmpty { return now }
         var due = min(min(leasesDue, changes.nextDue), balancer.schedule.nextDue)
-        due = min(due, checkpointer.nextReview)
+        due = min(due, min(checkpointer.nextReview, largeDue))
         if responses.slow.hasWaiting { due = min(due, now + SlowQueries.reviewInterval) }
         if earliestDue == .distantFuture { return due }
         let wait =
@@ -369,6 +377,7 @@ package final class RangeHost {
         case .commands, .due, .split, .verify, .fence, .begin:
             if consensus == nil { return commit(item, to: replica) }
             collect(item, of: replica)
+        case .largeCommands: return proposeLarge(item, of: replica)
         case .query: ask(item, replica)
         case .message:
             deliver(item, replica)

@@ -7,6 +7,8 @@ import Base
 package protocol StateStorePort: AnyObject {
     /// Reads the stored values of keys, ignoring the in-memory layers. See `MachineRead`.
     func read(_ store: StoreKind, _ keys: [[UInt8]], bytesMax: Int, ticket: UInt64)
+    /// Reads a large entry from the log and verifies it; `completeEntryRead` follows.
+    func readEntry(at place: LogPlace, into record: LargeRecord, checksum: UInt32, ticket: UInt64)
     /// Sets room aside for a checkpoint, which must follow. Returns false if the disk has none.
     func claimRoom(forCheckpoint bytes: Int) -> Bool
     /// Writes a checkpoint atomically. It waits if another program has taken its room.
@@ -39,6 +41,13 @@ extension StateStorePort {
     package var isDiskExhausted: Bool { false }
     package var isFailing: Bool { false }
     package func claimRoom(forCheckpoint bytes: Int) -> Bool { true }
+
+    /// For a node without `LargeMemory`, whose entries never leave memory.
+    package func readEntry(
+        at place: LogPlace, into record: LargeRecord, checksum: UInt32, ticket: UInt64
+    ) {
+        invariantFailed("this log cannot be read")
+    }
 }
 
 /// The changes to one worker's ranges since their last checkpoint, and the applied position of each

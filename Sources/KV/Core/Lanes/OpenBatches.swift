@@ -31,6 +31,10 @@ struct OpenBatches {
         return batches.insert(Batch(envelope)).inserted
     }
 
+    func contains(_ envelope: CommandEnvelope, term: UInt64) -> Bool {
+        term == self.term && batches.contains(Batch(envelope))
+    }
+
     mutating func remove(_ envelope: CommandEnvelope) {
         if !batches.isEmpty { batches.remove(Batch(envelope)) }
     }

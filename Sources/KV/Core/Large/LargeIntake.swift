@@ -55,7 +55,6 @@ package struct LargeIntake<Item> {
     private static var silenceMax: Duration { .seconds(5) }
     /// A window is doubled if it takes less than this, and halved if it takes four times as long.
     private static var windowTime: Duration { .milliseconds(50) }
-    private static var windowBytesMax: Int { 1 << 20 }
     /// The sources whose windows are remembered.
     private static var windowsMax: Int { 1_024 }
 
@@ -156,9 +155,9 @@ package struct LargeIntake<Item> {
         let source = transfers[position].offer.source.node
         let missing = transfers[position].offer.size - transfers[position].received
         guard source != node else { return ask(position, for: missing, sendBuffer, now) }
-        let first = sendBuffer.large?.bytesMin ?? Self.windowBytesMax
+        let first = sendBuffer.large?.bytesMin ?? LargeWanted.windowBytesMax
         let scaled = Int(Double(windows[source] ?? first) * factor)
-        let window = min(max(scaled, first / 8, 1), Self.windowBytesMax)
+        let window = min(max(scaled, first / 8, 1), LargeWanted.windowBytesMax)
         if windows.count >= Self.windowsMax { windows = [:] }
         windows[source] = window
         ask(position, for: min(window, missing), sendBuffer, now)

@@ -11,9 +11,11 @@ import Base
 package struct LargeWanted: Equatable, Sendable, WireRecord {
     enum PartForm: UInt8 { case bytes, ticket, gone }
 
+    /// The most bytes that are requested from another node at once.
+    static var windowBytesMax: Int { 1 << 20 }
     /// Each part shows the receiver that a slow link is alive.
     private static var partsPerWindow: Int { 8 }
-    private static var partBytesMin: Int { 64 }
+    private static var partBytesMin: Int { 4 << 10 }
 
     package var name: LargeName
     package var offset: Int

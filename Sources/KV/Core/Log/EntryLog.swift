@@ -30,13 +30,13 @@ package final class EntryLog {
     package var isDirty: Bool { size > syncedSize }
 
     /// Opens the existing log or creates a new one. Check `damage` before using any range. `check`
-    /// can refuse the log before any file is changed.
+    /// can refuse the log before any file is changed. Entries from `largeBytesMin` on stay on disk.
     package static func open(
         _ disk: any LogDisk, as identity: LogIdentity,
-        segmentBytesMax: Int = LogLimits.segmentBytesMax,
+        segmentBytesMax: Int = LogLimits.segmentBytesMax, largeBytesMin: Int = .max,
         check: (LogRecovery) throws(StoreError) -> Void = { _ throws(StoreError) in }
     ) throws(StoreError) -> (log: EntryLog, recovery: LogRecovery) {
-        let reader = try LogReader(disk, identity: identity)
+        let reader = try LogReader(disk, identity: identity, largeBytesMin: largeBytesMin)
         try check(reader.recovery)
         if let unused = reader.unused { try disk.remove(unused) }
         // This also fsyncs data that a store without fsync had left in the page cache.
@@ -90,7 +90,9 @@ package final class EntryLog {
     /// group needs more than that one write.
     package func stage(_ batches: [LogBatch]) -> DirectWrite? {
         let length = batches.reduce(0) { $0 + $1.finish() }
-        guard length > 0, !isDirty, size + length <= capacity else { return nil }
+        guard length > 0, !isDirty, size + length <= capacity,
+            batches.allSatisfy({ $0.largeBytes == 0 })
+        else { return nil }
         let parts = group(batches, length)
         guard let write = disk.stage(parts) else { return nil }
         for batch in batches { note(batch.bytes) }
@@ -167,13 +169,55 @@ package final class EntryLog {
             guard let record = try? LogRecord(bytes, reader: &reader, isChecked: false) else {
                 invariantFailed("a batch of \(part.count) bytes cannot be read back")
             }
-            hasCompacted = hasCompacted || record.frees
-            do throws(LogTable.Contradiction) {
-                try table.apply(record, in: segment)
-            } catch {
-                invariantFailed("inconsistent log record: \(error.problem)")
-            }
+            note(record, in: segment)
         }
+    }
+
+    @inline(__always)
+    private func note(_ record: LogRecord, in segment: UInt64) {
+        hasCompacted = hasCompacted || record.frees
+        do throws(LogTable.Contradiction) {
+            try table.apply(record, in: segment)
+        } catch {
+            invariantFailed("inconsistent log record: \(error.problem)")
+        }
+    }
+
+    /// Like `note`, and reads the large entries that are not in memory.
+    @inline(never)
+    private func noteLarge(_ batch: LogBatch) throws(StoreError) {
+        var start = 0
+        for (position, entry) in batch.largeEntries.enumerated() {
+            if entry.record == nil, let source = entry.source {
+                let record = LargeRecord(taking: .allocate(count: source.count))
+                try disk.read(source, into: record.mutableBytes)
+                batch.largeEntries[position].record = record
+            }
+            note(UnsafeRawBufferPointer(rebasing: batch.bytes[start..<entry.head.lowerBound]))
+            note(
+                .entries(
+                    entry.range, first: entry.id.index, count: 1, lastTerm: entry.id.term,
+                    body: ByteRange(offset: 0, count: 0)), in: sizes.last?.number ?? 0)
+            start = entry.head.upperBound
+        }
+        note(UnsafeRawBufferPointer(rebasing: batch.bytes[start...]))
+    }
+
+    /// Adds the pieces of a batch to its group, and records the places of its large entries.
+    @inline(never)
+    private func addLarge(_ batch: LogBatch, to parts: inout [UnsafeRawBufferPointer]) {
+        var (start, offset) = (0, parts.reduce(size) { $0 + $1.count })
+        for (position, entry) in batch.largeEntries.enumerated() {
+            guard let record = entry.record else { invariantFailed("\(entry.id) has no bytes") }
+            parts.append(
+                UnsafeRawBufferPointer(rebasing: batch.bytes[start..<entry.head.upperBound]))
+            parts.append(record.bytes)
+            offset += entry.head.upperBound - start
+            batch.largeEntries[position].place = LogPlace(
+                segment: sizes.last?.number ?? 0, offset: offset, count: record.count)
+            (start, offset) = (entry.head.upperBound, offset + record.count)
+        }
+        parts.append(UnsafeRawBufferPointer(rebasing: batch.bytes[start...]))
     }
 
     private func needsSegment(for length: Int) -> Bool {
@@ -192,7 +236,9 @@ package final class EntryLog {
             try beginSegment()
         }
         if size + length > capacity { disk.makeRoom(for: length) }
-        for batch in batches { note(batch.bytes) }
+        for batch in batches {
+            if batch.largeBytes == 0 { note(batch.bytes) } else { try noteLarge(batch) }
+        }
         return group(batches, length)
     }
 
@@ -205,7 +251,13 @@ package final class EntryLog {
         var parts: [UnsafeRawBufferPointer] = []
         parts.reserveCapacity(batches.count + 2)
         parts.append(UnsafeRawBufferPointer(rebasing: head.bytes.prefix(GroupHead.byteCount)))
-        for batch in batches where !batch.isEmpty { parts.append(batch.bytes) }
+        for batch in batches where !batch.isEmpty {
+            if batch.largeBytes == 0 {
+                parts.append(batch.bytes)
+            } else {
+                addLarge(batch, to: &parts)
+            }
+        }
         parts.append(UnsafeRawBufferPointer(rebasing: head.bytes.suffix(GroupHead.trailer.count)))
         return parts
     }

@@ -1,4 +1,5 @@
 import Base
+import Raft
 
 /// The encoded log records that one turn writes together.
 ///
@@ -6,7 +7,23 @@ import Base
 /// complete. It can then be cleared with `removeAll` and reused. After a crash, either all of a
 /// batch is found or none of it. The records of a range take effect in order.
 package final class LogBatch: @unchecked Sendable {
+    /// An entry that the batch refers to. It has a record of its own, which ends with it.
+    struct LargeEntry {
+        let range: RangeID
+        let id: EntryID
+        let stub: EntryStub
+        /// If this is nil, the log reads the entry from `source`, where it has written it before.
+        var record: LargeRecord?
+        let source: LogPlace?
+        /// The part of `bytes` that begins the entry's record.
+        var head = 0..<0
+        /// Set by the log.
+        var place: LogPlace?
+    }
+
     // Safe to send because it has one owner at a time: see above.
+    var largeEntries: [LargeEntry] = []
+    private(set) var largeBytes = 0
     private var writer = ByteWriter(capacity: 4_096)
     /// The offset of the record that is still being written, or -1.
     private var openRecord = -1
@@ -20,17 +37,17 @@ package final class LogBatch: @unchecked Sendable {
 
     package init() {}
 
-    package var byteCount: Int { writer.count }
+    package var byteCount: Int { writer.count + largeBytes }
     package var isEmpty: Bool { writer.isEmpty }
 
     /// Ends the last record. Returns the size of the batch.
     @discardableResult
     package func finish() -> Int {
         endRecord()
-        return writer.count
+        return byteCount
     }
 
-    /// The bytes to write, valid once the batch is finished.
+    /// The bytes to write, without the `largeEntries`. Valid once the batch is finished.
     var bytes: UnsafeRawBufferPointer { writer.bytes }
 
     /// Starts a record with a range's entries from `index` on. They replace any entries at or after
@@ -50,6 +67,23 @@ package final class LogBatch: @unchecked Sendable {
         writer.append(lengthPrefixed32: bytes)
         openCount += 1
         openTerm = term
+    }
+
+    /// Adds a record with one entry, like `beginEntries`.
+    func append(_ entry: LargeEntry) {
+        beginEntries(of: entry.range, at: entry.id.index)
+        let (start, count) = (openRecord, entry.stub.entryBytes)
+        writer.append(bigEndian: entry.id.term)
+        writer.append(Raft.EntryKind.command.rawValue)
+        writer.append(bigEndian: UInt32(count))
+        (openCount, openTerm) = (1, entry.id.term)
+        endRecord(before: count)
+        let sum = UInt32(
+            bigEndian: writer.bytes.loadUnaligned(fromByteOffset: start, as: UInt32.self))
+        writer.patch(bigEndian: Checksum.join(sum, entry.stub.checksum, count: count), at: start)
+        largeEntries.append(entry)
+        largeEntries[largeEntries.count - 1].head = start..<writer.count
+        largeBytes += count
     }
 
     package func setVote(_ vote: StoredVote, of range: RangeID) {
@@ -89,6 +123,7 @@ package final class LogBatch: @unchecked Sendable {
 
     package func removeAll() {
         openRecord = -1
+        if largeBytes > 0 { (largeEntries, largeBytes) = ([], 0) }
         if writer.count > LogLimits.keptBytesMax {
             writer = ByteWriter(capacity: 4_096)
         } else {
@@ -104,7 +139,8 @@ package final class LogBatch: @unchecked Sendable {
         writer.append(LogRecord.version)
     }
 
-    private func endRecord() {
+    /// The record continues with `count` bytes that are not in the writer.
+    private func endRecord(before count: Int = 0) {
         guard openRecord >= 0 else { return }
         let body = openRecord + LogRecord.headBytes
         invariant(writer.count - body <= Int(UInt32.max), "record too large: \(writer.count)")
@@ -113,7 +149,7 @@ package final class LogBatch: @unchecked Sendable {
             writer.patch(bigEndian: openCount, at: body + 17)
             writer.patch(bigEndian: openTerm, at: body + 21)
         }
-        writer.patch(bigEndian: UInt32(writer.count - body), at: openRecord + 4)
+        writer.patch(bigEndian: UInt32(writer.count - body + count), at: openRecord + 4)
         let sum = Checksum.crc32c(
             UnsafeRawBufferPointer(rebasing: writer.bytes[(openRecord + 4)...]))
         writer.patch(bigEndian: sum, at: openRecord)

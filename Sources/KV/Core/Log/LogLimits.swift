@@ -11,7 +11,9 @@ package enum LogLimits {
     package static let groupBytesMax = 8 << 20
     /// The most batches in one write, chosen to fit one vectored write.
     package static let groupBatchesMax = 1_000
-    /// The largest group that bypasses the page cache.
+    /// The bytes of a larger group in one write that bypasses the page cache.
+    package static let bulkBytes = 2 << 20
+    /// The largest group that is written and synced in one step.
     package static let directBytesMax = 256 << 10
     /// The largest group that is written over zeros, and that the cluster loop writes itself.
     package static let smallGroupBytesMax = 16 << 10

@@ -1,14 +1,16 @@
 import Base
+import Raft
 
 /// Reads a whole log at startup: first each segment, then the entries that are still needed.
 ///
-/// Memory use is one segment, 32 bytes per entry, and the entries after the last checkpoint. The
+/// Memory use is one segment, 32 bytes per entry, and the small entries after the last checkpoint. The
 /// reader never guesses the contents of a corrupt part. It resumes at the next segment, which
 /// begins with a summary, and a range counts as intact again if the unreadable entries are in the
 /// state store by now. No file is modified.
 struct LogReader {
     let disk: any LogDisk
     let identity: LogIdentity
+    private let largeBytesMin: Int
     var table = LogTable()
     var recovery = LogRecovery()
     /// The segments to keep, with the sizes that they should have.
@@ -26,8 +28,9 @@ struct LogReader {
 
     private typealias Fault = SegmentReader.Fault
 
-    init(_ disk: any LogDisk, identity: LogIdentity) throws(StoreError) {
+    init(_ disk: any LogDisk, identity: LogIdentity, largeBytesMin: Int = .max) throws(StoreError) {
         self.disk = disk
+        self.largeBytesMin = largeBytesMin
         self.identity = identity
         let numbers = try disk.segments()
         for number in numbers { try readSegment(number, isNewest: number == numbers.last) }
@@ -219,6 +222,21 @@ struct LogReader {
         }
     }
 
+    private func entry(at slot: SegmentReader.Position, in segment: [UInt8]) -> LogRecovery.Entry {
+        segment.withUnsafeBytes { segment in
+            let bytes = UnsafeRawBufferPointer(rebasing: segment[slot.bytes.range])
+            let isLarge =
+                bytes.count >= largeBytesMin && slot.kind == Raft.EntryKind.command.rawValue
+            guard isLarge, let stub = EntryStub(entry: bytes) else {
+                return .init(term: slot.term, kind: slot.kind, bytes: Array(bytes))
+            }
+            var entry = LogRecovery.Entry(term: slot.term, kind: slot.kind, bytes: stub.bytes)
+            entry.place = LogPlace(
+                segment: slot.segment, offset: Int(slot.bytes.offset), count: bytes.count)
+            return entry
+        }
+    }
+
     /// Rereads the segments that hold needed entries, and copies those entries.
     private mutating func collect() throws(StoreError) {
         let ids = table.ranges.keys.sorted()
@@ -239,10 +257,7 @@ struct LogReader {
                 while ranges[position].entries.count < positions.count {
                     let slot = positions[ranges[position].entries.count]
                     guard slot.segment == segment else { break }
-                    ranges[position].entries.append(
-                        .init(
-                            term: slot.term, kind: slot.kind,
-                            bytes: [UInt8](bytes[slot.bytes.range])))
+                    ranges[position].entries.append(entry(at: slot, in: bytes))
                 }
             }
         }

@@ -8,6 +8,8 @@ package struct LogRecovery: Sendable {
         package var term: UInt64
         package var kind: UInt8
         package var bytes: [UInt8]
+        /// Set if `bytes` is an `EntryStub`.
+        package var place: LogPlace?
 
         package init(term: UInt64, kind: UInt8, bytes: [UInt8]) {
             self.term = term

@@ -4,8 +4,9 @@ import Base
 ///
 /// ```
 ///  entryProposal:   store u8 | range number u64 | entry to the end
-///  markedProposal:  store u8 | range number u64 | flags u8 (1 transient, 2 deposited)
-///                   entry to the end, or its ticket u32 in the `BufferExchange`
+///  markedProposal:  store u8 | range number u64 | flags u8 (1 transient, 2 deposited, 4 large)
+///                   entry to the end, or its ticket u32 in the `BufferExchange`,
+///                   or its ticket u32 in the `LargeMemory` and its `EntryStub`
 /// ```
 /// These messages never leave the node: they have no version.
 package struct MarkedProposal {
@@ -13,6 +14,7 @@ package struct MarkedProposal {
     /// Whether the entry holds only `TransientCommands` of this node.
     let isTransient: Bool
     var ticket: UInt32?
+    var bodyTicket: UInt32?
 
     package init(range: RangeID, isTransient: Bool) {
         self.range = range
@@ -21,8 +23,9 @@ package struct MarkedProposal {
 
     package func encode(into writer: inout ByteWriter) {
         writer.append(rangeID: range)
-        writer.append(UInt8(isTransient ? 1 : 0) | (ticket == nil ? 0 : 2))
-        if let ticket { writer.append(bigEndian: ticket) }
+        writer.append(
+            UInt8(isTransient ? 1 : 0) | (ticket == nil ? 0 : 2) | (bodyTicket == nil ? 0 : 4))
+        if let ticket = ticket ?? bodyTicket { writer.append(bigEndian: ticket) }
     }
 
     init(_ bytes: RawSpan, reader: inout ByteReader) throws(ByteShortage) {
@@ -30,6 +33,7 @@ package struct MarkedProposal {
         let flags = try reader.readUInt8(bytes)
         isTransient = flags & 1 != 0
         if flags & 2 != 0 { ticket = try reader.readUInt32(bytes) }
+        if flags & 4 != 0 { bodyTicket = try reader.readUInt32(bytes) }
     }
 }
 
@@ -39,8 +43,14 @@ package struct MarkedProposal {
 ///  store u8 | range number u64 | index u64 | term u64 | kind u8 (0 items, 1 members) | the entry,
 ///  or the group's members as they are now; to the end (empty: nothing to apply)
 ///  kind 2: in place of the entry, its ticket u32 in the `BufferExchange`
+///  kind 3: its ticket u32 in the `LargeMemory`; kind 4: its `LogPlace` and its checksum u32
 /// ```
 package struct CommittedEntry: Equatable, Sendable {
+    enum Large: Equatable {
+        case deposited(UInt32)
+        case stored(LogPlace, checksum: UInt32)
+    }
+
     package var range: RangeID
     package var index: UInt64
     /// The term of the leader that proposed the entry.
@@ -48,6 +58,9 @@ package struct CommittedEntry: Equatable, Sendable {
     /// Whether the payload is the group's members after a configuration change.
     package var isMembershipChange = false
     var ticket: UInt32?
+    var large: Large?
+
+    var isByReference: Bool { if case .some = large { true } else { ticket != nil } }
 
     package init(range: RangeID, index: UInt64, term: UInt64) {
         self.range = range
@@ -62,6 +75,13 @@ package struct CommittedEntry: Equatable, Sendable {
         if let ticket {
             writer.append(2)
             writer.append(bigEndian: ticket)
+        } else if case .deposited(let ticket)? = large {
+            writer.append(3)
+            writer.append(bigEndian: ticket)
+        } else if case .stored(let place, let checksum)? = large {
+            writer.append(4)
+            place.encode(into: &writer)
+            writer.append(bigEndian: checksum)
         } else {
             writer.append(isMembershipChange ? 1 : 0)
             writer.append(entry)
@@ -74,7 +94,13 @@ package struct CommittedEntry: Equatable, Sendable {
         term = try reader.readUInt64(bytes)
         let kind = try reader.readUInt8(bytes)
         isMembershipChange = kind == 1
+        guard kind >= 2 else { return }
         if kind == 2 { ticket = try reader.readUInt32(bytes) }
+        if kind == 3 { large = .deposited(try reader.readUInt32(bytes)) }
+        if kind == 4 {
+            let place = try LogPlace(bytes, reader: &reader)
+            large = .stored(place, checksum: try reader.readUInt32(bytes))
+        }
     }
 }
 

@@ -34,7 +34,9 @@ package final class FileDisk: LogDisk {
         set { marks?.mark = newValue }
     }
 
-    package func path(of segment: UInt64) -> String {
+    package func path(of segment: UInt64) -> String { Self.path(of: segment, in: folder) }
+
+    private static func path(of segment: UInt64, in folder: String) -> String {
         let digits = String(segment, radix: 16)
         let zeros = String(repeating: "0", count: 16 - digits.count)
         return folder + "/" + zeros + digits + Self.ending
@@ -59,6 +61,27 @@ package final class FileDisk: LogDisk {
             let file = try OpenFile(path(of: segment), for: .reading)
             return try file.read(try file.size(), at: 0)
         }
+    }
+
+    package func read(_ place: LogPlace, into bytes: UnsafeMutableRawBufferPointer)
+        throws(StoreError)
+    {
+        try Self.read(place, in: folder, into: bytes)
+    }
+
+    /// Any thread may call this.
+    static func read(
+        _ place: LogPlace, in folder: String, into bytes: UnsafeMutableRawBufferPointer
+    )
+        throws(StoreError)
+    {
+        let path = path(of: place.segment, in: folder)
+        do throws(FileError) {
+            if try OpenFile(path, for: .reading).read(into: bytes, at: place.offset) { return }
+        } catch {
+            throw StoreError(error)
+        }
+        throw StoreError(.corruption, path, "ends within an entry")
     }
 
     package func create(

@@ -7,6 +7,7 @@ import EventLoops
 /// Confined to the cluster loop. The batches that wait here are bounded by the limits on
 /// uncommitted entries in `ConsensusOptions`.
 final class LogSubmitter: LogPort {
+    private let store: NodeStore
     private let log: LogWriter
     private let written: CompletionQueue<LogBatch>
     /// The loop owns the shell that owns this object.
@@ -17,8 +18,10 @@ final class LogSubmitter: LogPort {
     private var waiting: [LogBatch] = []
     /// The batches that were passed to the writer and have not completed.
     private var batchesInFlight = 0
+    private var readsInFlight = 0
 
     init(_ store: NodeStore, loop: EventLoop) {
+        self.store = store
         log = store.log
         written = store.written
         self.loop = loop
@@ -27,14 +30,27 @@ final class LogSubmitter: LogPort {
 
     func write(_ batch: LogBatch) { waiting.append(batch) }
 
+    func read(_ place: LogPlace, for node: NodeID) {
+        readsInFlight += 1
+        store.readLog(at: place, for: loop.worker, token: node.rawValue)
+    }
+
     var syncedMark: LogMark { log.syncedMark }
 
     /// Returns the written batches to the machine. The thread's come first, because the ring starts
     /// a write only after the thread has reported all of its own.
     func deliver(to machine: ConsensusMachine) {
+        if readsInFlight > 0 { deliverReads(to: machine) }
         guard batchesInFlight > 0 else { return }
         written.take(loop.worker) { _, batch in complete(batch, machine) }
         for batch in log.takeWritten() { complete(batch, machine) }
+    }
+
+    private func deliverReads(to machine: ConsensusMachine) {
+        store.logParts.take(loop.worker) { node, bytes in
+            readsInFlight -= 1
+            machine.completeLogRead(bytes, for: NodeID(node))
+        }
     }
 
     private func complete(_ batch: LogBatch, _ machine: ConsensusMachine) {

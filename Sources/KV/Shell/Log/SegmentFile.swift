@@ -8,9 +8,9 @@ import Base
 ///                                 | tail  | group | zeros |            <- one direct write
 /// ```
 /// A small durable group is one direct write of whole blocks. It overwrites blocks that were filled
-/// with zeros earlier, so the file system has no metadata to sync. A large group, or one that needs
-/// no sync, goes through the page cache. So does everything if the file system refuses direct
-/// writes.
+/// with zeros earlier, so the file system has no metadata to sync. A large one is several direct
+/// writes and a sync. A group that needs no sync goes through the page cache. So does everything if
+/// the file system refuses direct writes.
 ///
 /// A direct write repeats the tail, which is the used part of the last block, with the same bytes.
 /// Whichever of its sectors reach the disk before a power failure, earlier groups stay intact.
@@ -25,6 +25,9 @@ final class SegmentFile {
     /// The same file, opened for direct writes. Nil if the file system does not support them.
     private var direct: OpenFile?
     private let buffer: UnsafeMutableRawPointer
+    /// The descriptor and the buffer for large groups, from the first one on.
+    private var uncached: OpenFile?
+    private var bulk: UnsafeMutableRawPointer?
     /// The space that was preallocated. Zeros are not written beyond it, so they cannot fill the
     /// disk.
     private let reserved: Int
@@ -45,7 +48,10 @@ final class SegmentFile {
         buffer = .allocate(byteCount: Self.bufferBytes, alignment: Self.block)
     }
 
-    deinit { buffer.deallocate() }
+    deinit {
+        buffer.deallocate()
+        bulk?.deallocate()
+    }
 
     private var tailCount: Int { size % Self.block }
 
@@ -78,8 +84,45 @@ final class SegmentFile {
         if count <= LogLimits.directBytesMax, let write = stage(parts, count, through: end) {
             return try finishStaged(write.perform())
         }
-        try append(parts)
+        if try !appendUncached(parts) { try append(parts) }
         try syncData()
+    }
+
+    /// Copying the parts into an aligned buffer costs a fraction of what the page cache does.
+    /// Returns false if they must be written in another way.
+    private func appendUncached(_ parts: [UnsafeRawBufferPointer]) throws(FileError) -> Bool {
+        guard direct != nil else { return false }
+        if uncached == nil { uncached = try? OpenFile(file.path, for: .writingUncached) }
+        let bulk = bulk ?? .allocate(byteCount: LogLimits.bulkBytes, alignment: Self.block)
+        self.bulk = bulk
+        var (offset, used) = (size - tailCount, tailCount)
+        bulk.copyMemory(from: buffer, byteCount: used)
+        wasDirect = true
+        for var part in parts {
+            while let start = part.baseAddress, !part.isEmpty {
+                if used == LogLimits.bulkBytes {
+                    guard try writeUncached(bulk, used, at: offset) else { return false }
+                    (offset, used) = (offset + used, 0)
+                }
+                let count = min(part.count, LogLimits.bulkBytes - used)
+                (bulk + used).copyMemory(from: start, byteCount: count)
+                (used, part) = (used + count, UnsafeRawBufferPointer(rebasing: part[count...]))
+            }
+        }
+        let padded = Self.roundedUp(used)
+        (bulk + used).initializeMemory(as: UInt8.self, repeating: 0, count: padded - used)
+        guard try writeUncached(bulk, padded, at: offset) else { return false }
+        for part in parts { advance(over: part) }
+        return true
+    }
+
+    private func writeUncached(_ start: UnsafeRawPointer, _ count: Int, at offset: Int)
+        throws(FileError) -> Bool
+    {
+        let bytes = UnsafeRawBufferPointer(start: start, count: count)
+        guard let write = uncached?.directWrite(bytes, at: offset) else { return false }
+        length = max(length, offset + count)
+        return try write.isComplete(write.perform(), path: file.path)
     }
 
     /// Prepares a direct write for the caller to perform. Returns nil unless the group is small and

@@ -49,7 +49,8 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
 
     package init(
         loop: EventLoop, node: NodeID, store: NodeStore, options: ConsensusOptions,
-        meter: ThreadMeter, workers: Workers, cluster: ClusterLinks? = nil,
+        large: LargeMemory? = nil, meter: ThreadMeter, workers: Workers,
+        cluster: ClusterLinks? = nil,
         gossip: GossipPart? = nil
     ) {
         self.cluster = cluster
@@ -58,6 +59,7 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
         self.node = node
         self.store = store
         self.meter = meter
+        sendBuffer.large = large
         self.workers = workers
         logPort = LogSubmitter(store, loop: loop)
         stage = SnapshotStageClient(store, worker: loop.worker)
@@ -104,6 +106,12 @@ package final class ConsensusShell: LoopHandler, LinkOwner {
             // This is sent when a link opens, and does not show that the link works.
             if kind == .gossipAddress { return receiveGossipAddress(body) }
             if kind == .raft, body.byteCount > Self.controlBytesMax, mustDrop(append: body) {
+                return
+            }
+            // The transfer of a large entry then fails, and the leader repeats its append.
+            if kind == .largePart, body.byteCount > 0,
+                mustDrop(append: body.extracting(1..<body.byteCount))
+            {
                 return
             }
             machine.receive(kind, body, from: sender)

@@ -15,6 +15,8 @@ package struct NodeStoreOptions: Sendable {
     package var logBytesMax = 128 << 20
     /// The size of one log segment. The log is truncated by whole segments.
     package var segmentBytesMax = LogLimits.segmentBytesMax
+    /// Entries from this size on stay on disk at the start: see `LargeMemory.bytesMin`.
+    package var largeBytesMin = Int.max
     /// The minimum time between the starts of two fsyncs of the log.
     package var syncInterval = Duration.zero
     /// A monotonic clock.
@@ -77,6 +79,10 @@ package final class NodeStore: RangeSource, Sendable {
     let responses: CompletionQueue<StateStoreClient.Response>
     /// Log batches that have reached their required durability, for the cluster loop.
     package let written: CompletionQueue<LogBatch>
+    /// Parts of large entries for the cluster loop, by the node that wants them.
+    let logParts: CompletionQueue<[UInt8]?>
+    /// Reads large entries back from the log. Each replica and each other node has one job at most.
+    let logReader: BlockingPool
     let snapshotResponses: CompletionQueue<SnapshotResponse>
     /// The newest node addresses, while the job that saves them is queued.
     private let newestNodes = Guarded<[NodeID: ListenAddress]?>(nil)
@@ -118,6 +124,7 @@ package final class NodeStore: RangeSource, Sendable {
         let opened = try Self.openLog(options, found, gauge, isMarked: isMarked)
         snapshotResponses = CompletionQueue(loops: loops)
         responses = CompletionQueue(loops: loops)
+        logParts = CompletionQueue(loops: loops)
         let written = CompletionQueue<LogBatch>(loops: loops)
         self.written = written
         var recovered = opened.recovery
@@ -139,6 +146,7 @@ package final class NodeStore: RangeSource, Sendable {
         states = found
         reader = StateReader(
             state, threadCount: options.readerThreads, queueLimit: options.readsWaitingMax)
+        logReader = BlockingPool(threadCount: 1, queueLimit: options.readsWaitingMax)
         exports = ExportThread(state, now: options.now)
         checkpoints = StateReader(
             state, threadCount: 1, queueLimit: (5 + VerificationLimits.checksumsMax) * loops + 1)
@@ -185,8 +193,10 @@ package final class NodeStore: RangeSource, Sendable {
         }
         // The other replicas of such a range could not elect a leader that rebuilds this one.
         let isNeeded = states.contains { $0.members.voters == [owner.node] } || !isMarked
-        let opened = try EntryLog.open(disk, as: owner, segmentBytesMax: options.segmentBytesMax) {
-            recovery throws(StoreError) in
+        let opened = try EntryLog.open(
+            disk, as: owner, segmentBytesMax: options.segmentBytesMax,
+            largeBytesMin: options.largeBytesMin
+        ) { recovery throws(StoreError) in
             guard isNeeded, recovery.lostMark != nil, let damage = recovery.damage.last else {
                 return
             }
@@ -225,6 +235,7 @@ package final class NodeStore: RangeSource, Sendable {
         firstWorker.withLock { $0 = loops[0] }
         responses.connect(loops)
         written.connect(loops)
+        logParts.connect(loops)
         snapshotResponses.connect(loops)
     }
 
@@ -460,6 +471,7 @@ package final class NodeStore: RangeSource, Sendable {
         checkpoints.stop()
         checksums.stop()
         reader.stop()
+        logReader.stop()
         compactions.stop()
     }
 }

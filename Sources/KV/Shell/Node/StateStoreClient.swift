@@ -11,6 +11,7 @@ package final class StateStoreClient: StateStorePort {
     /// A message from the store's threads.
     enum Response: Sendable {
         case values([[UInt8]?])
+        case entry(isIntact: Bool)
         case checkpointWritten
         /// Requests a checkpoint however little has changed, to shorten the log or to free space.
         case checkpointWanted
@@ -42,6 +43,12 @@ package final class StateStoreClient: StateStorePort {
         if !waiting.isEmpty || !store.read(whole, bytesMax: bytesMax, for: worker, ticket: ticket) {
             waiting.append(Waiting(keys: whole, bytesMax: bytesMax, ticket: ticket))
         }
+    }
+
+    package func readEntry(
+        at place: LogPlace, into record: LargeRecord, checksum: UInt32, ticket: UInt64
+    ) {
+        store.readEntry(at: place, into: record, checksum: checksum, for: worker, ticket: ticket)
     }
 
     package var isDiskFull: Bool { store.isDiskFull }
@@ -79,6 +86,7 @@ package final class StateStoreClient: StateStorePort {
         store.responses.take(worker) { ticket, response in
             switch response {
             case .values(let values): host.completeRead(ticket, values)
+            case .entry(let isIntact): host.completeEntryRead(ticket, isIntact: isIntact)
             case .checkpointWritten: host.completeCheckpoint()
             case .checkpointWanted: host.requestCheckpoint()
             case .installed(let range, let state): host.completeInstall(range, state)

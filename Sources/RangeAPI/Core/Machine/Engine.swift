@@ -20,6 +20,8 @@ package protocol Engine: AnyObject {
 /// The result of `Engine.find`.
 package enum FoundValue {
     case value(UnsafeRawBufferPointer)
+    /// A value whose tail is a part of a large entry: see `WriteBatch.entry`.
+    case joined(head: UnsafeRawBufferPointer, tail: UnsafeRawBufferPointer)
     /// The key has no value, regardless of the underlying store.
     case deleted
     /// The layer has no record of the key. Read it from the underlying store.

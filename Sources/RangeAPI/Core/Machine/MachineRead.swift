@@ -11,4 +11,6 @@ package struct MachineRead {
     package var deletedValues: [[UInt8]?]?
     /// Set by `MachineOutput.readRecord`: the bytes to charge before the value is read.
     package var recordBytes = 0
+    /// Set by the host once it has charged them.
+    package var recordTicket: UInt64 = 0
 }

@@ -13,11 +13,17 @@ package final class ClusterNet {
     /// The invariant violations found so far.
     var faults: [String] = []
 
-    package init(nodes count: Int, voters: Int, workers: Int, ranges: Int, seed: UInt64) {
+    package init(
+        nodes count: Int, voters: Int, workers: Int, ranges: Int, seed: UInt64,
+        hasLargeEntries: Bool = false
+    ) {
         var random = SeededRandom(seed: seed)
         network = SimulatedNetwork(seed: random.next())
         let ids = (1...count).map { NodeID(UInt64($0)) }
-        nodes = ids.map { SimulatedNode(id: $0, workers: workers, seed: random.next()) }
+        nodes = ids.map {
+            SimulatedNode(
+                id: $0, workers: workers, seed: random.next(), hasLargeEntries: hasLargeEntries)
+        }
         self.random = random
         for node in nodes {
             var list = RangeMap.initialRanges(

@@ -54,11 +54,14 @@ package struct ClusterPlan: Sendable {
     var load: Int
     /// Whether ranges are verified during the faults, and a divergence is injected at the end.
     var verifies: Bool { seed % 2 == 1 }
+    /// Whether some commands are large for the nodes, whose memory has room for few of them.
+    let hasLargeEntries: Bool
     package var faults: [ClusterFault]
     /// The fault schedule, sorted by step.
     var events: [(step: Int, fault: ClusterFault)] = []
 
-    package init(seed: UInt64, nodes: Int? = nil) {
+    package init(seed: UInt64, nodes: Int? = nil, hasLargeEntries: Bool = false) {
+        self.hasLargeEntries = hasLargeEntries
         var random = SeededRandom(seed: seed)
         self.seed = seed
         // Always draw the number, so that passing `nodes` does not change the random sequence.
@@ -131,7 +134,7 @@ package struct ClusterReport: Sendable {
     package var text: String {
         let injected = plan.faults.map { "\($0.rawValue) \(counts[$0] ?? 0)" }
         let head =
-            "simulate-ranges \(plan.seed) 1 \(plan.nodes): \(acknowledged) acknowledged, "
+            "simulate-ranges \(plan.hasLargeEntries ? "large " : "")\(plan.seed) 1 \(plan.nodes): \(acknowledged) acknowledged, "
             + "\(unknown) unknown, \(answered) answered, \(elections) elections, "
             + "\(checkpoints) checkpoints, \(tornWrites) torn writes, \(snapshots) snapshots, "
             + "\(retired) replicas retired, \(homeMoves) moved, \(compared) comparisons, "

@@ -44,7 +44,7 @@ package final class ClusterRun {
         var random = SeededRandom(seed: plan.seed ^ 0xFA17)
         net = ClusterNet(
             nodes: plan.nodes, voters: plan.voters, workers: plan.workers, ranges: plan.ranges,
-            seed: random.next())
+            seed: random.next(), hasLargeEntries: plan.hasLargeEntries)
         // If a node will lose its Raft state, the other nodes must form a quorum without it.
         members = MembersDriver(
             nodes: net.nodes.map(\.id), voterCountMin: plan.faults.contains(.damage) ? 3 : 1,

@@ -68,17 +68,31 @@ final class ClusterWorkload {
         let isTimed = key == nil && random.chance(percent: 5)
         let due = node.wallTime.milliseconds + UInt64(random.below(300))
         let bytes = ClusterNet.key(number)
-        let refusal = worker.client.propose(
-            ClusterNet.store, key: bytes, token: token, now: node.now
-        ) {
-            JournalMachine.append(bytes, token, at: isTimed ? due : nil, into: &$0)
+        func write(into writer: inout ByteWriter) {
+            JournalMachine.append(bytes, token, at: isTimed ? due : nil, into: &writer)
         }
+        let refusal =
+            if node.hasLargeEntries, random.chance(percent: 10) {
+                worker.client.propose(
+                    ClusterNet.store, key: bytes.span.bytes, token: token, now: node.now,
+                    record: padding(), head: write, tail: { $0.append(bigEndian: token) })
+            } else {
+                worker.client.propose(
+                    ClusterNet.store, key: bytes, token: token, now: node.now, write)
+            }
         if refusal != nil { return nil }
         proposals[token] = Proposal(
             key: number, proposer: Proposer(address: worker.address, epoch: node.epoch),
             isTimed: isTimed)
         open[token] = ObjectIdentifier(process)
         return token
+    }
+
+    /// Bytes that make a command large. The machine ignores them.
+    private func padding() -> LargeRecord {
+        let count = SimulatedNode.largeBytesMin + random.below(1_000)
+        let bytes = (0..<count).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+        return bytes.withUnsafeBytes { LargeRecord(copying: $0) }
     }
 
     /// Queries a list, either from the state machine's memory or from its stored row.

@@ -23,6 +23,7 @@ package final class NodeProcess {
         ) {
             self.address = address
             storePort = SimulatedStateStorePort(node.store, stage, seed: seed ^ 0xD00D)
+            storePort.logDisk = node.disk
             client = RangeClient(
                 address: address, epoch: LivenessEpoch(node.epoch), map: map, seed: seed)
             host = RangeHost(
@@ -54,7 +55,7 @@ package final class NodeProcess {
         states: [AppliedState], workers count: Int, seed: UInt64
     ) {
         self.node = node
-        self.log = SimulatedLogPort(log)
+        self.log = SimulatedLogPort(log, on: node.disk)
         var options = ConsensusOptions()
         options.tick = .milliseconds(10)
         options.electionTicks = 10
@@ -73,6 +74,11 @@ package final class NodeProcess {
             sendBuffer: consensusSendBuffer,
             logPort: self.log, snapshots: snapshots, recovery: recovery,
             awaited: Set(states.map(\.descriptor.id)), options: options)
+        if node.hasLargeEntries {
+            consensusSendBuffer.large = LargeMemory(bytesMin: SimulatedNode.largeBytesMin)
+            // Each pool is full with one or two entries.
+            consensusSendBuffer.large?.setLimit(32 * SimulatedNode.largeBytesMin * 4)
+        }
         let map = RangeMap(homes: states.map(\.descriptor))
         for index in 0..<count {
             let address = WorkerAddress(node: node.id, worker: WorkerIndex(UInt16(index)))
@@ -80,6 +86,10 @@ package final class NodeProcess {
             let worker = Worker(
                 address, workers: count, map: map, node: node, stage, seed: source.next())
             workers.append(worker)
+            worker.sendBuffer.large = consensusSendBuffer.large
+            if node.hasLargeEntries {
+                worker.sendBuffer.versions.activate(VersionRange.supported.newest)
+            }
             for state in states where state.descriptor.leader == address {
                 let machine = JournalMachine()
                 node.load(state, into: machine)
@@ -154,7 +164,9 @@ package final class NodeProcess {
                     worker.client.receive(
                         kind, body, from: from, now: node.now, completions: worker.completions)
                 }
-                if kind != .proposalResponse, kind != .queryResponse {
+                if kind == .largeWanted {
+                    worker.client.receiveWanted(body, from: from, worker.sendBuffer, now: node.now)
+                } else if kind != .proposalResponse, kind != .queryResponse {
                     worker.host.receive(kind, body, from: from, now: node.now)
                 }
             }
@@ -177,6 +189,7 @@ package final class NodeProcess {
             nextTick = node.now + options.tick
         }
         for batch in log.takeWritten() { consensus.complete(batch) }
+        log.completeReads(for: consensus)
         snapshots.work(for: consensus, at: step)
         consensus.endTurn(now: node.now)
     }

@@ -7,7 +7,11 @@ import KV
 /// round-robin and loads the state machines from their rows. Its clocks drift slightly, and its
 /// wall clock is skewed.
 package final class SimulatedNode {
+    static let largeBytesMin = 200
+
     package let id: NodeID
+    /// Whether the node has `LargeMemory`, and the cluster version that uses it.
+    let hasLargeEntries: Bool
     let disk: SimulatedDisk
     let store = MemoryStateStore()
     private let workerCount: Int
@@ -40,8 +44,9 @@ package final class SimulatedNode {
     /// The number of torn final writes that were found at startup.
     package private(set) var tornWrites = 0
 
-    init(id: NodeID, workers: Int, seed: UInt64) {
+    init(id: NodeID, workers: Int, seed: UInt64, hasLargeEntries: Bool = false) {
         self.id = id
+        self.hasLargeEntries = hasLargeEntries
         self.seed = seed
         workerCount = workers
         disk = SimulatedDisk(seed: seed)
@@ -72,7 +77,9 @@ package final class SimulatedNode {
         epoch += 1
         do throws(StoreError) {
             let identity = LogIdentity(cluster: ClusterID(high: 1, low: 2), node: id)
-            let (log, recovery) = try EntryLog.open(disk, as: identity, segmentBytesMax: 32_768)
+            let (log, recovery) = try EntryLog.open(
+                disk, as: identity, segmentBytesMax: 32_768,
+                largeBytesMin: hasLargeEntries ? Self.largeBytesMin : .max)
             if let damage = recovery.damage.first {
                 if !isDamaged || recovery.isFinal(for: states(), on: id) {
                     return "\(id): \(damage)"

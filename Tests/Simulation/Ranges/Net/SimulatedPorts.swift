@@ -12,9 +12,27 @@ package final class SimulatedLogPort: LogPort {
     /// next turn.
     private(set) var written: [LogBatch] = []
 
-    package init(_ log: EntryLog) { self.log = log }
+    private let disk: SimulatedDisk
+    private var reads: [(place: LogPlace, node: NodeID)] = []
 
-    package var isIdle: Bool { waiting.isEmpty && syncing.isEmpty && written.isEmpty }
+    package init(_ log: EntryLog, on disk: SimulatedDisk) {
+        self.log = log
+        self.disk = disk
+    }
+
+    package var isIdle: Bool {
+        waiting.isEmpty && syncing.isEmpty && written.isEmpty && reads.isEmpty
+    }
+
+    package func read(_ place: LogPlace, for node: NodeID) { reads.append((place, node)) }
+
+    package func completeReads(for consensus: ConsensusMachine) {
+        for (place, node) in exchange(&reads, with: []) {
+            var bytes = [UInt8](repeating: 0, count: place.count)
+            let isRead = bytes.withUnsafeMutableBytes { (try? disk.read(place, into: $0)) != nil }
+            consensus.completeLogRead(isRead ? bytes : nil, for: node)
+        }
+    }
 
     package func write(_ batch: LogBatch) { waiting.append(batch) }
 
@@ -77,6 +95,8 @@ package final class SimulatedStateStorePort: StateStorePort {
     private var checksumsWaiting: [(request: ChecksumRequest, ticket: UInt64)] = []
     private var isIngesting = false
     package var isDiskFull = false
+    /// The disk of the node's log, from which large entries are read.
+    package var logDisk: SimulatedDisk?
 
     package var isIdle: Bool { jobs.isEmpty }
 
@@ -88,6 +108,17 @@ package final class SimulatedStateStorePort: StateStorePort {
 
     package func read(_ range: StoreKind, _ keys: [[UInt8]], bytesMax: Int, ticket: UInt64) {
         add(.read(keys.map { [range.rawValue] + $0 }, bytesMax: bytesMax, ticket: ticket))
+    }
+
+    package func readEntry(
+        at place: LogPlace, into record: LargeRecord, checksum: UInt32, ticket: UInt64
+    ) {
+        add(
+            .tell { [logDisk] host in
+                try? logDisk?.read(place, into: record.mutableBytes)
+                let isIntact = record.withBytes { Checksum.crc32c($0) } == checksum
+                host.completeEntryRead(ticket, isIntact: isIntact)
+            })
     }
 
     package func write(_ checkpoint: Checkpoint) {
