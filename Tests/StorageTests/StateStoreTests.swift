@@ -38,6 +38,63 @@ func pages(of view: any StateView, _ bounds: KeyBounds, _ limits: ScanLimits) th
 
 @Suite("Stores of applied state")
 struct StateStoreTests {
+    @Test(
+        "large values that are stored in chunks behave like whole ones", arguments: Seed.series(2))
+    func dividesLargeValues(seed: Seed) throws {
+        var random = seed.random()
+        let directory = try TemporaryDirectory()
+        let model = MemoryStateStore()
+        // Some keys begin with others, and some have zeros.
+        let keys: [[UInt8]] = [[1], [1, 0], [1, 0, 0], [1, 0, 255], [1, 1], [2], [255]]
+        for round in 0..<12 {
+            let store = try RocksStateStore(directory.file("state"))
+            if round > 0 { store.divideLargeValues() }
+            let (view, old) = (store.snapshot(of: .all), try model.all())
+            let sizes = keys.map { _ in [-2, -1, 20, 256 << 10, 400_001][random.below(5)] }
+            for target in [store, model] as [any StateStore] {
+                try target.ingest { writer in
+                    if round % 4 == 3 { writer.deleteRange(KeyBounds(start: [1, 0], end: [2])) }
+                    for (key, size) in zip(keys, sizes) where size >= -1 {
+                        var value = [UInt8](repeating: UInt8(round), count: max(size, key.count))
+                        value.replaceSubrange((value.count - key.count)..., with: key)
+                        if size < 0 { writer.delete(key.span.bytes) }
+                        if size > 0 { writer.put(key.span.bytes, value.span.bytes) }
+                    }
+                }
+            }
+            var loaded: [[UInt8]] = []
+            try store.forEachRow(in: .all) { key, value in
+                loaded += [key.array, value.array]
+                return nil
+            }
+            let agreement = try [
+                store.all() == model.all(), loaded == model.all(),
+                store.get(keys, bytesMax: 300_000) == model.get(keys, bytesMax: 300_000),
+                pages(of: view, .all, ScanLimits(bytesMax: 500_000, rowsMax: 3)) == old,
+            ]
+            #expect(agreement == [true, true, true, true], "round \(round)")
+        }
+    }
+
+    @Test("chunks count for their range, and go with their value")
+    func deletesChunks() throws {
+        let directory = try TemporaryDirectory()
+        var options = RocksOptions()
+        options.compression = .none
+        let store = try RocksStateStore(directory.file("state"), options)
+        store.divideLargeValues()
+        let (keys, value) = ([[UInt8]]([[1], [2], [3]]), [UInt8](repeating: 7, count: 1 << 20))
+        try store.ingest { for key in keys { $0.put(key.span.bytes, value.span.bytes) } }
+        #expect(store.approximateSize(of: KeyBounds(start: [2], end: [3])) > value.count / 2)
+        try store.ingest { writer in
+            keys[0].withRawSpan { writer.delete($0) }
+            keys[1].withRawSpan { writer.put($0, $0) }
+            writer.deleteRange(KeyBounds(start: [3], end: nil))
+        }
+        store.compact(.all)
+        #expect(store.metrics.fileBytes < 60_000)
+    }
+
     @Test("the cache keeps indexes and filters only while something reads")
     func idleCacheIsEmptied() throws {
         let directory = try TemporaryDirectory()

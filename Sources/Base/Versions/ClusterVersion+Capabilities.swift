@@ -25,6 +25,8 @@ extension ClusterVersion {
     @inlinable package var joinsRouteChanges: Bool { self >= .confinement }
     /// A node fetches a large record in parts, once it has charged the memory.
     @inlinable package var pullsLargeRecords: Bool { self >= .confinement }
+    /// The state store divides a large value into several rows.
+    @inlinable package var dividesLargeValues: Bool { self >= .confinement }
     /// One query finds which of many topics have a retained message.
     @inlinable package var probesRetained: Bool { self >= .confinement }
     /// A sink may serve all tenants, with one queue in each.

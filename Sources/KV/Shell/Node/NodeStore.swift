@@ -113,6 +113,7 @@ package final class NodeStore: RangeSource, Sendable {
         rocks.compactsAutomatically = !directory.quota.exists
         (state, discardedDamage) = try repair.open(rocks)
         keepsDamagedFiles = repair.keepsDamagedFiles
+        if directory.format.dividesLargeValues { state.divideLargeValues() }
         let isMarked = try AppliedState.isMarked(state)
         var found = try AppliedState.all(in: state)
         let gauge = DiskGauge(directory)
@@ -380,8 +381,9 @@ package final class NodeStore: RangeSource, Sendable {
     package func raiseFormat(to version: ClusterVersion) {
         guard version > directory.format, !isRaisingFormat.withLock({ $0 }) else { return }
         isRaisingFormat.withLock { $0 = true }
-        let isTaken = checkpoints.run { [directory, isRaisingFormat] _ in
+        let isTaken = checkpoints.run { [directory, isRaisingFormat, state] _ in
             try? directory.raiseFormat(to: version)
+            if directory.format.dividesLargeValues { state.divideLargeValues() }
             isRaisingFormat.withLock { $0 = false }
         }
         invariant(isTaken, "the checkpoint queue is full")

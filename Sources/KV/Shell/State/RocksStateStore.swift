@@ -5,19 +5,22 @@ import CRocksDB
 ///
 /// A checkpoint is written as a sorted (SST) file, fsynced, and then ingested atomically by one
 /// manifest entry. Nothing is ever written by key, so the memtables stay empty. Every read verifies
-/// the block checksums.
+/// the block checksums. Large values are stored as `ValueChunks`, which no caller sees.
 package final class RocksStateStore: StateStore, @unchecked Sendable {
     // Safe to share: RocksDB takes calls from any thread, and nothing here changes after `init`.
     private let database: OpaquePointer
-    private let settings: RocksSettings
+    let settings: RocksSettings
     private let reading: OpaquePointer
     private let path: String
     /// Learns of the errors of writes.
-    private let quota: DiskQuota?
+    let quota: DiskQuota?
     /// Numbers the files of checkpoints.
     private let counter = AtomicCells(count: 1)
     /// Counts the calls of `ageCache` since the last read.
     private let idleSeconds = AtomicCells(count: 1)
+    /// 1 once new large values are divided, and 1 once the store may have chunks.
+    private let dividing = AtomicCells(count: 1)
+    private let chunked = AtomicCells(count: 1)
     /// The cache is emptied after this long without a read.
     package static let cacheIdleSecondsMax: UInt64 = 30
 
@@ -32,6 +35,7 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         settings = RocksSettings(options)
         database = try settings.open(path)
         reading = rocksdb_readoptions_create()
+        findChunks()
     }
 
     /// Opens an existing database without changing any of its files.
@@ -41,6 +45,7 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         settings = RocksSettings(RocksOptions())
         database = try settings.open(path, isReadOnly: true)
         reading = rocksdb_readoptions_create()
+        findChunks()
     }
 
     deinit {
@@ -144,7 +149,7 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
     }
 
     package func get(_ keys: [[UInt8]], bytesMax: Int) throws(StoreError) -> [[UInt8]?] {
-        try get(keys, bytesMax, reading)
+        try get(keys, bytesMax, reading, snapshot: nil)
     }
 
     package func scan(_ bounds: KeyBounds, _ limits: ScanLimits) throws(StoreError) -> StateRows {
@@ -154,7 +159,16 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
     package func snapshot(of bounds: KeyBounds) -> any StateView { RocksSnapshot(self) }
 
     package func approximateSize(of bounds: KeyBounds) -> Int {
-        guard let bounds = try? closed(bounds) else { return 0 }
+        parts(of: bounds).reduce(0) { $0 + approximateSize(ofRows: $1) }
+    }
+
+    /// The rows of the keys within `bounds`, and those of their chunks.
+    private func parts(of bounds: KeyBounds) -> [(start: [UInt8], end: [UInt8])] {
+        let all = mayHaveChunks ? [bounds, ValueChunks.bounds(of: bounds)] : [bounds]
+        return all.compactMap { try? closed($0) }
+    }
+
+    private func approximateSize(ofRows bounds: (start: [UInt8], end: [UInt8])) -> Int {
         var size: UInt64 = 0
         bounds.start.withUnsafeBytes { start in
             bounds.end.withUnsafeBytes { end in
@@ -172,22 +186,44 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
     }
 
     private func get(
-        _ keys: [[UInt8]], _ bytesMax: Int, _ reading: OpaquePointer
+        _ keys: [[UInt8]], _ bytesMax: Int, _ reading: OpaquePointer, snapshot: OpaquePointer?
     ) throws(StoreError) -> [[UInt8]?] {
         idleSeconds.publish(0, 0)
-        if Self.areSequential(keys) { return try walk(keys, bytesMax, reading) }
-        return try MachineRead.collect(keys, bytesMax: bytesMax) { key throws(StoreError) in
-            let slice = try RocksProblem.check(path) { problem in
-                key.withUnsafeBytes {
-                    rocksdb_get_pinned(database, reading, $0.characters, $0.count, problem)
-                }
+        let rows =
+            Self.areSequential(keys)
+            ? try walk(keys, bytesMax, reading)
+            : try MachineRead.collect(keys, bytesMax: bytesMax) { key throws(StoreError) in
+                try row(key, reading)
             }
-            guard let slice else { return nil }
-            defer { rocksdb_pinnableslice_destroy(slice) }
-            var count = 0
-            let bytes = rocksdb_pinnableslice_value(slice, &count)
-            return [UInt8](UnsafeRawBufferPointer(start: bytes, count: count))
+        guard mayHaveChunks,
+            rows.contains(where: { $0?.withUnsafeBytes(ValueChunks.length) != nil })
+        else { return rows }
+        // A checkpoint must not come between a row and its chunks.
+        guard let snapshot else { return try RocksSnapshot(self).get(keys, bytesMax) }
+        var position = -1
+        return try MachineRead.collect(Array(keys[..<rows.count]), bytesMax: bytesMax) {
+            key throws(StoreError) in
+            position += 1
+            guard let length = rows[position]?.withUnsafeBytes(ValueChunks.length) else {
+                return rows[position]
+            }
+            var value: [UInt8] = []
+            try appendChunks(of: key, length: length, to: &value, snapshot: snapshot)
+            return value
         }
+    }
+
+    private func row(_ key: [UInt8], _ reading: OpaquePointer) throws(StoreError) -> [UInt8]? {
+        let slice = try RocksProblem.check(path) { problem in
+            key.withUnsafeBytes {
+                rocksdb_get_pinned(database, reading, $0.characters, $0.count, problem)
+            }
+        }
+        guard let slice else { return nil }
+        defer { rocksdb_pinnableslice_destroy(slice) }
+        var count = 0
+        let bytes = rocksdb_pinnableslice_value(slice, &count)
+        return [UInt8](UnsafeRawBufferPointer(start: bytes, count: count))
     }
 
     /// Looking up a key costs about as much as this many steps of an iterator.
@@ -237,15 +273,22 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         _ bounds: KeyBounds, _ limits: ScanLimits, snapshot: OpaquePointer?
     ) throws(StoreError) -> StateRows {
         guard !bounds.isEmpty else { return StateRows(bytes: [], count: 0, next: nil) }
-        return try withIterator(over: bounds, snapshot: snapshot) { Self.rows($0, limits) }
+        if snapshot == nil, mayHaveChunks { return try RocksSnapshot(self).scan(bounds, limits) }
+        let rows = try withIterator(over: bounds, snapshot: snapshot) { Self.rows($0, limits) }
+        guard mayHaveChunks else { return rows }
+        // The first chunks have been written meanwhile.
+        guard let snapshot else { return try scan(bounds, limits, snapshot: nil) }
+        return try joinChunks(in: rows, bytesMax: limits.bytesMax, snapshot: snapshot)
     }
 
     /// Passes each row to `body`, which may return a later key at which to continue. Unlike a
-    /// series of scans, this reads no block twice and copies no row.
+    /// series of scans, this reads no block twice and copies no small row. Nothing may write to
+    /// `bounds` meanwhile.
     package func forEachRow(
         in bounds: KeyBounds, _ body: (_ key: RawSpan, _ value: RawSpan) -> [UInt8]?
     ) throws(StoreError) {
         guard !bounds.isEmpty else { return }
+        var failure: StoreError?
         try withIterator(over: bounds, snapshot: nil) { iterator in
             while rocksdb_iter_valid(iterator) != 0 {
                 var count = 0
@@ -253,16 +296,29 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
                     start: rocksdb_iter_key(iterator, &count), count: count)
                 let value = UnsafeRawBufferPointer(
                     start: rocksdb_iter_value(iterator, &count), count: count)
-                if let next = body(RawSpan(_unsafeBytes: key), RawSpan(_unsafeBytes: value)) {
+                var next: [UInt8]?
+                if let length = ValueChunks.length(in: value) {
+                    var whole: [UInt8] = []
+                    do throws(StoreError) {
+                        try appendChunks(of: Array(key), length: length, to: &whole, snapshot: nil)
+                    } catch {
+                        return failure = error
+                    }
+                    next = whole.withRawSpan { body(RawSpan(_unsafeBytes: key), $0) }
+                } else {
+                    next = body(RawSpan(_unsafeBytes: key), RawSpan(_unsafeBytes: value))
+                }
+                if let next {
                     next.withUnsafeBytes { rocksdb_iter_seek(iterator, $0.characters, $0.count) }
                 } else {
                     rocksdb_iter_next(iterator)
                 }
             }
         }
+        if let failure { throw failure }
     }
 
-    private func withIterator<Result>(
+    func withIterator<Result>(
         over bounds: KeyBounds, snapshot: OpaquePointer?, _ body: (OpaquePointer) -> Result
     ) throws(StoreError) -> Result {
         idleSeconds.publish(0, 0)
@@ -271,13 +327,11 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         // A scan must not evict the blocks that point lookups use from the cache.
         rocksdb_readoptions_set_fill_cache(reading, 0)
         if let snapshot { rocksdb_readoptions_set_snapshot(reading, snapshot) }
-        let end = bounds.end ?? []
+        let end = bounds.end ?? ValueChunks.keysEnd
         return try end.withUnsafeBufferPointer { end throws(StoreError) in
             // The iterator refers to these bytes.
             let end = UnsafeRawBufferPointer(end)
-            if bounds.end != nil {
-                rocksdb_readoptions_set_iterate_upper_bound(reading, end.characters, end.count)
-            }
+            rocksdb_readoptions_set_iterate_upper_bound(reading, end.characters, end.count)
             let iterator: OpaquePointer = rocksdb_create_iterator(database, reading)
             defer { rocksdb_iter_destroy(iterator) }
             bounds.start.withUnsafeBytes { rocksdb_iter_seek(iterator, $0.characters, $0.count) }
@@ -335,29 +389,59 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         }
 
         func get(_ keys: [[UInt8]]) throws(StoreError) -> [[UInt8]?] {
-            try store.get(keys, .max, reading)
+            try get(keys, .max)
+        }
+
+        func get(_ keys: [[UInt8]], _ bytesMax: Int) throws(StoreError) -> [[UInt8]?] {
+            defer { withExtendedLifetime(self) {} }
+            return try store.get(keys, bytesMax, reading, snapshot: snapshot)
         }
 
         func scan(_ bounds: KeyBounds, _ limits: ScanLimits) throws(StoreError) -> StateRows {
-            try store.scan(bounds, limits, snapshot: snapshot)
+            defer { withExtendedLifetime(self) {} }
+            return try store.scan(bounds, limits, snapshot: snapshot)
         }
     }
 
     // MARK: Writing
 
     package func ingest(_ body: (any StateWriter) -> Void) throws(StoreError) {
-        let writer = try RocksWriter(self, settings, Self.incoming(path), counter.add(0, 1))
+        let writer = try RocksWriter(self)
         body(writer)
         try writer.finish()
     }
 
     package func beginIntake() throws(StoreError) -> any StateIntake {
-        try RocksWriter(self, settings, Self.incoming(path), counter.add(0, 1))
+        try RocksWriter(self)
     }
+
+    /// A new name for a file that is to be ingested.
+    func nextIncomingFile() -> String { Self.incoming(path) + "/\(counter.add(0, 1)).sst" }
+
+    /// Stores new large values as chunks from now on, which earlier releases cannot read.
+    package func divideLargeValues() { dividing.publish(0, 1) }
+
+    var dividesLargeValues: Bool { dividing.load(0) != 0 }
+
+    /// Set it before the first chunk is ingested.
+    var mayHaveChunks: Bool {
+        get { chunked.acquire(0) != 0 }
+        set { chunked.publish(0, newValue ? 1 : 0) }
+    }
+
+    /// The length of a value that is stored as chunks, or nil for any other key.
+    func chunkedLength(of key: [UInt8]) throws(StoreError) -> Int? {
+        try row(key, reading)?.withUnsafeBytes(ValueChunks.length)
+    }
+
+    func corruption(_ problem: String) -> StoreError { StoreError(.corruption, path, problem) }
 
     /// Rewrites the files that hold keys within `bounds`, and returns when that is done.
     package func compact(_ bounds: KeyBounds) {
-        guard let bounds = try? closed(bounds) else { return }
+        for part in parts(of: bounds) { compact(rows: part) }
+    }
+
+    private func compact(rows bounds: (start: [UInt8], end: [UInt8])) {
         let options: OpaquePointer = rocksdb_compactoptions_create()
         defer { rocksdb_compactoptions_destroy(options) }
         rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0)
@@ -411,18 +495,22 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
 
     func cancelCompactions() { rocksdb_cancel_all_background_work(database, 0) }
 
-    private func take(_ file: String) throws(StoreError) {
+    /// Ingests one or two files in one atomic step.
+    func take(_ first: String, _ second: String?) throws(StoreError) {
         try RocksProblem.check(path) { problem in
-            file.withCString { name in
-                var name: UnsafePointer<CChar>? = name
-                rocksdb_ingest_external_file(database, &name, 1, settings.ingesting, problem)
+            first.withCString { first in
+                (second ?? "").withCString { other in
+                    let names = second == nil ? [first] : [first, Optional(other)]
+                    rocksdb_ingest_external_file(
+                        database, names, names.count, settings.ingesting, problem)
+                }
             }
         }
     }
 
     /// Returns bounds with an end. If `bounds` has none, the end is the first key after the store's
     /// last key.
-    fileprivate func closed(
+    func closed(
         _ bounds: KeyBounds
     ) throws(StoreError) -> (start: [UInt8], end: [UInt8]) {
         if let end = bounds.end { return (bounds.start, end) }
@@ -433,95 +521,7 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         guard rocksdb_iter_valid(iterator) != 0 else { return (bounds.start, bounds.start) }
         var size = 0
         let key = rocksdb_iter_key(iterator, &size)
-        return (bounds.start, [UInt8](UnsafeRawBufferPointer(start: key, count: size)) + [0])
-    }
-
-    /// Writes the sorted file of one checkpoint, or of one snapshot.
-    private final class RocksWriter: StateIntake {
-        private let store: RocksStateStore
-        private let writer: OpaquePointer
-        private let file: String
-        private var isEmpty = true
-        /// The first error. Nothing is written after it.
-        private var error: StoreError?
-
-        init(
-            _ store: RocksStateStore, _ settings: borrowing RocksSettings, _ folder: String,
-            _ number: UInt64
-        ) throws(StoreError) {
-            self.store = store
-            file = folder + "/\(number).sst"
-            writer = rocksdb_sstfilewriter_create(settings.files, settings.options)
-            try RocksProblem.check(file) { rocksdb_sstfilewriter_open(writer, file, $0) }
-        }
-
-        deinit {
-            rocksdb_sstfilewriter_destroy(writer)
-            // Ingestion moves the file away. Delete a file that was not ingested, so that it does
-            // not fill the disk.
-            if FileBytes.exists(file) { try? Directory.remove(file: file) }
-        }
-
-        func put(_ key: RawSpan, _ value: RawSpan) {
-            attempt { problem in
-                key.withUnsafeBytes { key in
-                    value.withUnsafeBytes { value in
-                        rocksdb_sstfilewriter_put(
-                            writer, key.characters, key.count, value.characters, value.count,
-                            problem)
-                    }
-                }
-            }
-        }
-
-        func delete(_ key: RawSpan) {
-            attempt { problem in
-                key.withUnsafeBytes { key in
-                    rocksdb_sstfilewriter_delete(writer, key.characters, key.count, problem)
-                }
-            }
-        }
-
-        func deleteRange(_ bounds: KeyBounds) {
-            guard error == nil else { return }
-            do throws(StoreError) {
-                let bounds = try store.closed(bounds)
-                guard KeyOrder.compare(bounds.start, bounds.end) < 0 else { return }
-                attempt { problem in
-                    bounds.start.withUnsafeBytes { start in
-                        bounds.end.withUnsafeBytes { end in
-                            rocksdb_sstfilewriter_delete_range(
-                                writer, start.characters, start.count, end.characters, end.count,
-                                problem)
-                        }
-                    }
-                }
-            } catch {
-                self.error = error
-            }
-        }
-
-        func finish() throws(StoreError) {
-            do throws(StoreError) {
-                if let error { throw error }
-                if isEmpty { return }
-                try RocksProblem.check(file) { rocksdb_sstfilewriter_finish(writer, $0) }
-                try store.take(file)
-            } catch {
-                store.quota?.record(error)
-                throw error
-            }
-        }
-
-        private func attempt(_ body: (RocksProblem.ErrorPointer) -> Void) {
-            guard error == nil else { return }
-            isEmpty = false
-            do throws(StoreError) {
-                try RocksProblem.check(file, body)
-            } catch {
-                invariant(!error.problem.contains("ascending order"), "\(error)")
-                self.error = error
-            }
-        }
+        let end = [UInt8](UnsafeRawBufferPointer(start: key, count: size)) + [0]
+        return (bounds.start, end.starts(with: ValueChunks.keysEnd) ? ValueChunks.keysEnd : end)
     }
 }
