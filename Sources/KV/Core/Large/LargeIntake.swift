@@ -15,6 +15,7 @@ import Base
 ///
 /// Owned by one loop, which must call `advance` by `nextDeadline`. Bounded by `offersMax`.
 package struct LargeIntake<Item> {
+    /// A record that a source has, and what the owner needs once it has arrived.
     package struct Offer {
         package let name: LargeName
         package let source: WorkerAddress

@@ -6,6 +6,7 @@ import Base
 ///   kind u8 | store u8 | range number u64 | era u64 | number u64 | variant u64
 /// ```
 package struct LargeName: Hashable, Sendable, WireRecord {
+    /// Decides which part of a loop handles the frames of a transfer.
     package enum Kind: UInt8, Sendable {
         /// A log entry. The era is its term, and the number is its index.
         case entry = 1

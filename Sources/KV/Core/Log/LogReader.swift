@@ -3,7 +3,7 @@ import Raft
 
 /// Reads a whole log at startup: first each segment, then the entries that are still needed.
 ///
-/// Memory use is one segment, 32 bytes per entry, and the small entries after the last checkpoint. The
+/// Memory use is one segment, 32 bytes per entry, and the small entries after the checkpoint. The
 /// reader never guesses the contents of a corrupt part. It resumes at the next segment, which
 /// begins with a summary, and a range counts as intact again if the unreadable entries are in the
 /// state store by now. No file is modified.

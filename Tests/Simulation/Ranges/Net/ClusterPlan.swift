@@ -134,7 +134,8 @@ package struct ClusterReport: Sendable {
     package var text: String {
         let injected = plan.faults.map { "\($0.rawValue) \(counts[$0] ?? 0)" }
         let head =
-            "simulate-ranges \(plan.hasLargeEntries ? "large " : "")\(plan.seed) 1 \(plan.nodes): \(acknowledged) acknowledged, "
+            "simulate-ranges \(plan.hasLargeEntries ? "large " : "")"
+            + "\(plan.seed) 1 \(plan.nodes): \(acknowledged) acknowledged, "
             + "\(unknown) unknown, \(answered) answered, \(elections) elections, "
             + "\(checkpoints) checkpoints, \(tornWrites) torn writes, \(snapshots) snapshots, "
             + "\(retired) replicas retired, \(homeMoves) moved, \(compared) comparisons, "
