@@ -183,7 +183,9 @@ extension Problem {
                 "a single node with storage: memory cannot pause its balancer; turn it off with "
                     + "cluster.balancer.enabled")
         case .tooLarge:
-            self.init(.contentTooLarge, code, "the message is too large; see MaxUserPayloadBytes")
+            self.init(
+                .contentTooLarge, code,
+                "the message is too large; see MaxUserPayloadBytes and limits.memory")
         }
     }
 

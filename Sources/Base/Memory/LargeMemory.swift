@@ -5,12 +5,16 @@
 /// asks again. A pool admits a record of any size while it is below its limit, so small records
 /// cannot starve a large one. It therefore holds at most its limit and one record.
 package final class LargeMemory: @unchecked Sendable {
-    /// Pools never lend to each other. Clients can stall only the first two.
+    /// Pools never lend to each other. No client can stall one: what a client keeps counts for
+    /// its tenant instead.
     package enum Pool: Int, CaseIterable, Sendable {
         /// Messages from clients, until they are stored or passed on.
         case uploads
-        /// Messages on their way to clients.
+        /// Stored messages, from their read until a worker has passed them to their client.
         case deliveries
+        /// Messages that a worker fetches from another node. If they shared the pool above, two
+        /// nodes could each wait for the other's read.
+        case arrivals
         /// Log entries of the ranges that this node leads.
         case proposals
         /// Log entries from other nodes.
@@ -23,10 +27,24 @@ package final class LargeMemory: @unchecked Sendable {
         fileprivate var divisor: Int {
             switch self {
             case .uploads, .deliveries: 16
-            case .proposals, .replicas: 32
+            case .arrivals, .proposals, .replicas: 32
             case .rereads: 64
             }
         }
+    }
+
+    /// A charge without a record, which ends with this object. It keeps the place of a record whose
+    /// exact size is not known yet.
+    package final class Admission {
+        private let meter: MemoryMeter
+        private let count: Int
+
+        fileprivate init(_ count: Int, paidIn meter: MemoryMeter) {
+            self.meter = meter
+            self.count = count
+        }
+
+        deinit { meter.subtract(count) }
     }
 
     /// How soon a caller that waits must ask again.
@@ -37,10 +55,13 @@ package final class LargeMemory: @unchecked Sendable {
     private static var countedBytesMax: Int { 8 << 30 }
     /// Each pool may exceed its limit by one record, and the state store needs a few as well.
     private static var recordDivisor: Int { 8 }
+    /// A limit that allowed less would not hold the process itself.
+    private static var recordBytesMin: Int { 2 << 20 }
     private static var ticketCount: Int { 4_096 }
 
     /// Fewer bytes are not large.
     package let bytesMin: Int
+    private let poolBytesMax: Int
     private let meters = Pool.allCases.map { _ in MemoryMeter() }
     private let nodeLimit = AtomicCells(count: 1)
     /// For each pool, since when its oldest caller has waited, and when that one last asked.
@@ -50,7 +71,10 @@ package final class LargeMemory: @unchecked Sendable {
     private let slots = AtomicCells(count: ticketCount)
     private let nextSlot = AtomicCells(count: 1)
 
-    package init(bytesMin: Int = 256 << 10) { self.bytesMin = bytesMin }
+    package init(bytesMin: Int = 256 << 10, poolBytesMax: Int = .max) {
+        self.bytesMin = bytesMin
+        self.poolBytesMax = poolBytesMax
+    }
 
     deinit {
         for slot in 0..<Self.ticketCount where slots.load(slot) != 0 { _ = take(UInt32(slot)) }
@@ -65,14 +89,14 @@ package final class LargeMemory: @unchecked Sendable {
     package func limit(of pool: Pool) -> Int {
         let bytes = Int(nodeLimit.load(0))
         let counted = bytes == 0 ? Self.countedBytesMax : min(bytes, Self.countedBytesMax)
-        return max(counted / pool.divisor, 1)
+        return max(min(counted / pool.divisor, poolBytesMax), 1)
     }
 
     /// A client's message above this size can never fit. `allocate` does not check it, because a
     /// replica must store whatever a node with more memory has accepted.
     package var recordBytesMax: Int {
         let bytes = Int(nodeLimit.load(0))
-        return bytes == 0 ? .max : bytes / Self.recordDivisor
+        return bytes == 0 ? .max : max(bytes / Self.recordDivisor, Self.recordBytesMin)
     }
 
     package func byteCount(of pool: Pool) -> Int { meters[pool.rawValue].byteCount }
@@ -94,16 +118,19 @@ package final class LargeMemory: @unchecked Sendable {
         return LargeRecord(taking: .allocate(count: count, paidIn: meters[pool.rawValue]))
     }
 
-    /// Moves the charge of the record's whole block to `pool`. Returns false if the caller must
-    /// wait. A block that `allocate` has not returned stays uncharged.
-    package func move(_ record: LargeRecord, to pool: Pool, waitingSince: Instant, now: Instant)
-        -> Bool
+    /// Like `allocate`, without a record.
+    package func reserve(_ count: Int, in pool: Pool, waitingSince: Instant, now: Instant)
+        -> Admission?
     {
-        let (block, meter) = (record.block, meters[pool.rawValue])
-        guard block.isPooled, !block.isPaid(in: meter) else { return true }
-        guard admit(block.count, to: pool, waitingSince, now) else { return false }
-        withExtendedLifetime(record) { block.replacePayment(by: meter) }
-        return true
+        admit(count, to: pool, waitingSince, now)
+            ? Admission(count, paidIn: meters[pool.rawValue]) : nil
+    }
+
+    /// Like `allocate`, for bytes that have an `Admission` or are in memory already. The pool's
+    /// other callers wait for them.
+    package func allocateAdmitted(_ count: Int, in pool: Pool) -> LargeRecord {
+        meters[pool.rawValue].add(count)
+        return LargeRecord(taking: .allocate(count: count, paidIn: meters[pool.rawValue]))
     }
 
     /// Charges the bytes if the pool has room and nobody has waited longer. The order is not

@@ -11,14 +11,20 @@ package final class LargeRecord: Sendable {
     package init(taking block: SharedBlock) {
         self.block = block
         range = 0..<block.count
+        block.addRecord()
     }
 
     /// Adds a reference to the block.
     package init(sharing block: SharedBlock, _ range: Range<Int>) {
         invariant(range.upperBound <= block.count, "\(range) exceeds a block of \(block.count)")
         block.retain()
+        block.addRecord()
         self.block = block
         self.range = range
+    }
+
+    package convenience init(sharing block: SharedBlock) {
+        self.init(sharing: block, 0..<block.count)
     }
 
     /// A copy that is not charged.
@@ -26,7 +32,10 @@ package final class LargeRecord: Sendable {
         self.init(taking: SharedBlock.copy(of: bytes))
     }
 
-    deinit { block.release() }
+    deinit {
+        block.removeRecord()
+        block.release()
+    }
 
     package var count: Int { range.count }
 

@@ -53,10 +53,10 @@ package struct SharedBlock: @unchecked Sendable, BitwiseCopyable {
     var meter: MemoryMeter? { base.load(fromByteOffset: 8, as: MemoryMeter?.self) }
 
     /// Charges the block to `meter` until it is freed, unless it is charged already. No other
-    /// thread may hold the block yet.
+    /// thread may hold the block yet, unless it is pooled.
     @inlinable
     package func charge(to meter: MemoryMeter) {
-        guard self.meter == nil else { return }
+        guard self.meter == nil else { return isPooled ? chargePooled(to: meter) : () }
         base.storeBytes(of: meter, toByteOffset: 8, as: MemoryMeter?.self)
         meter.add(Self.headerSize &+ count)
     }

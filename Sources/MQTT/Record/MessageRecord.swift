@@ -57,6 +57,11 @@ package enum MessageRecord {
         setRetainVersion(version, in: record)
     }
 
+    /// Needs only the header. False for an empty record.
+    package static func isAboveQoS0(_ record: UnsafeRawBufferPointer) -> Bool {
+        record.count > 2 && record[2] & 3 != 0
+    }
+
     /// False for an empty record.
     @inlinable
     package static func hasRetainFlag(_ record: UnsafeRawBufferPointer) -> Bool {

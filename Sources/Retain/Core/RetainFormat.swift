@@ -33,6 +33,8 @@ package enum RetainLimits {
     static let cacheBytesMax = 32 << 20
     /// The size of the largest record that is cached, in bytes.
     static let cachedRecordMax = 64 << 10
+    /// This much of a record contains its header.
+    static let recordHeadBytes = 64
     /// The maximum number of pages whose records are read concurrently. Further queries get a
     /// `busy` response.
     package static let openReadsMax = 1_024
@@ -167,18 +169,20 @@ package struct RetainCommandEncoder: ~Copyable {
         writer.append(bigEndian: UInt32(0))
     }
 
-    /// Retains a record. The limits are the tenant's share of one range.
+    /// Retains a record. The limits are the tenant's share of one range. With `omitsRecord`, the
+    /// caller must let the record follow.
     package mutating func set(
         tenant: [UInt8], topic: [UInt8], record: RawSpan, expirySeconds: UInt32 = never,
         topicsMax: UInt32 = .max, bytesMax: UInt64 = .max, source: OutboxSource? = nil,
-        will: WillCondition? = nil, isCopy: Bool = false
+        will: WillCondition? = nil, isCopy: Bool = false, omitsRecord: Bool = false
     ) {
         begin(.set, tenant, source, will: will, isCopy: isCopy)
         writer.append(lengthPrefixed16: topic)
         writer.append(bigEndian: expirySeconds)
         writer.append(bigEndian: topicsMax)
         writer.append(bigEndian: bytesMax)
-        writer.append(lengthPrefixed32: record)
+        writer.append(bigEndian: UInt32(record.byteCount))
+        if !omitsRecord { writer.append(record) }
     }
 
     /// Deletes the retained message of a topic, for a PUBLISH with the retain flag and an empty
@@ -351,6 +355,10 @@ package enum RetainQuery {
     ) {
         write(match, tenant, filter, cursor, messagesMax, bytesMax, into: &writer)
     }
+
+    /// Follows `writeMatch`. A large record is then attached to the response, whose only item has
+    /// just the record's header. A release without attachments ignores it.
+    package static func allowAttachment(_ writer: inout ByteWriter) { writer.append(UInt8(1)) }
 
     /// Writes a query for topics and sizes only.
     package static func writeList(

@@ -231,17 +231,25 @@ package final class RetainMachine: RangeMachine {
                 tenant, topic, version: version, expiry: expiry, recordBytes: record.count,
                 stamp: stamp, writer: writer)
             command.extracting(record.range).withUnsafeBytes { index.cacheWritten($0, of: entry) }
-            var value = ByteWriter(capacity: RetainKeys.valueHead + Int(record.count))
+            let bytes = command.extracting(record.range).borrowedBytes
+            let copied = output.entry == nil ? bytes : Self.head(of: bytes)
+            var value = ByteWriter(capacity: RetainKeys.valueHead + copied.count)
             value.append(RetainKeys.valueVersion)
             value.append(bigEndian: version)
             value.append(bigEndian: expiry.milliseconds)
-            value.append(command.extracting(record.range))
+            value.append(copied)
             writer.store(in: &value, recordAt: RetainKeys.valueHead)
             let key = tenant.withUnsafeBytes { RetainKeys.key(tenant: $0, topic: topic) }
             output.writes.put(
-                key: key.span.bytes, value: RawSpan(_unsafeBytes: value.bytes))
+                key: key.span.bytes, head: RawSpan(_unsafeBytes: value.bytes),
+                tail: UnsafeRawBufferPointer(rebasing: bytes[copied.count...]))
             return result
         }
+    }
+
+    /// The part of a large record that has its header, and that is copied.
+    private static func head(of record: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+        UnsafeRawBufferPointer(rebasing: record.prefix(RetainLimits.recordHeadBytes))
     }
 
     private func refusal(
@@ -427,7 +435,8 @@ package final class RetainMachine: RangeMachine {
             guard op == RetainQuery.match || op == RetainQuery.list else {
                 throw ByteShortage()
             }
-            let page = try RetainPage(query, &reader, isList: op == RetainQuery.list)
+            var page = try RetainPage(query, &reader, isList: op == RetainQuery.list)
+            if page.takesAttachment { page.attachedBytesMin = output.sendBuffer.attachedBytesMin }
             respondToPage(page, tenant, ticket, output)
         } catch {
             metrics.unreadableMessages += 1
@@ -501,7 +510,24 @@ package final class RetainMachine: RangeMachine {
         openPages[lastToken] = OpenPage(
             ticket: ticket, cursor: found.cursor, lastVersion: lastVersion, rangeEnd: rangeEnd,
             entries: found.entries, removals: index.removals)
-        output.read(lastToken, keys: found.entries.map { key($0) })
+        guard found.isLarge else {
+            return output.read(lastToken, keys: found.entries.map { key($0) })
+        }
+        output.readRecord(
+            lastToken, key: key(found.entries[0]), size: RetainKeys.valueHead + found.bytes)
+    }
+
+    /// Responds with the head of the record, and attaches all of it.
+    package func completeRecordRead(_ token: UInt64, record: LargeRecord?, output: MachineOutput) {
+        guard let record, record.count > RetainKeys.valueHead, let page = openPages[token] else {
+            return completeRead(token, values: [nil], output: output)
+        }
+        openPages[token]?.entries = []
+        output.attachment = (page.ticket, record.part(RetainKeys.valueHead..<record.count))
+        let head = record.withBytes {
+            Array($0.prefix(RetainKeys.valueHead + RetainLimits.recordHeadBytes))
+        }
+        completeRead(token, values: [head], output: output)
     }
 
     package func completeRead(_ token: UInt64, values: [[UInt8]?], output: MachineOutput) {

@@ -8,6 +8,10 @@ struct RetainPage {
     var cursor: [UInt8]
     var messagesMax: Int
     var bytesMax: Int
+    /// Whether the sender takes a large record as an `Attachment`.
+    let takesAttachment: Bool
+    /// A record of this size has a page of its own.
+    var attachedBytesMin = Int.max
 
     init(
         _ query: RawSpan, _ reader: inout ByteReader, isList: Bool
@@ -19,6 +23,7 @@ struct RetainPage {
         let bytes = Int(try reader.readUInt32(query))
         messagesMax = min(max(messages, 1), RetainLimits.pageMessages)
         bytesMax = min(bytes, RetainLimits.pageBytes)
+        takesAttachment = !reader.isAtEnd
     }
 }
 
@@ -31,6 +36,8 @@ struct RetainFound {
     var bytes = 0
     /// The number of topics that were visited to find the entries.
     var visits = 0
+    /// Whether the only entry's record is to be attached.
+    var isLarge = false
 }
 
 extension RetainMachine {
@@ -63,7 +70,8 @@ extension RetainMachine {
                 let isFull =
                     found.entries.count >= page.messagesMax
                     || (!page.isList && !found.entries.isEmpty
-                        && found.bytes + size > page.bytesMax)
+                        && (found.bytes + size > page.bytesMax || found.isLarge
+                            || size >= page.attachedBytesMin))
                 if isFull {
                     found.cursor = [UInt8](topic)
                     return found
@@ -71,6 +79,7 @@ extension RetainMachine {
                 if index.expiry(entry) > time {
                     found.entries.append(entry)
                     found.bytes += size
+                    found.isLarge = size >= page.attachedBytesMin
                 }
                 if leap.isExact { return found }
                 position = index.next(tenant, position)

@@ -8,6 +8,8 @@ package struct RetainWalk {
     /// Where to start, or empty for the start of the range.
     package var cursor: [UInt8]
     package var messagesMax: Int
+    /// A record of this size is left to a query, which charges its memory.
+    package var largeBytesMin = Int.max
 
     package init(tenant: [UInt8], filter: [UInt8], cursor: [UInt8], messagesMax: Int) {
         self.tenant = tenant
@@ -63,7 +65,7 @@ extension RetainMachine {
                     continue
                 }
                 if index.expiry(entry) > time {
-                    switch record(of: entry, walk.tenant, engine) {
+                    switch record(of: entry, walk, engine) {
                     case .value(let record):
                         let goesOn = body(index.version(entry), record)
                         messagesLeft = goesOn ? messagesLeft - 1 : 0
@@ -84,11 +86,12 @@ extension RetainMachine {
     }
 
     private func record(
-        of entry: UInt32, _ tenant: [UInt8], _ engine: any Engine
+        of entry: UInt32, _ walk: RetainWalk, _ engine: any Engine
     ) -> FoundValue {
         if let record = index.record(entry) { return .value(record) }
+        guard index.recordBytes(entry) < walk.largeBytesMin else { return .unknown }
         keyWriter.removeAll()
-        tenant.withUnsafeBytes {
+        walk.tenant.withUnsafeBytes {
             RetainKeys.append(tenant: $0, topic: index.topic(entry), into: &keyWriter)
         }
         let found = engine.find(RawSpan(_unsafeBytes: keyWriter.bytes))

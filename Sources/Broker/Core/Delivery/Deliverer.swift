@@ -23,6 +23,8 @@ final class Deliverer {
     var acknowledging = AcknowledgingSessions()
     /// The downloads that have bytes in memory. Their sessions' credit bounds them.
     var downloads: [Download] = []
+    /// Set while the entry is handled to which this record was attached.
+    var pushedRecord: LargeRecord?
     var pinnedRecords = PinnedRecords()
     var sinkPushes = ConnectorPushes()
     var replayedVersions = ReplayedVersions(generationMax: WorkerLimits.replayedVersionsMax)

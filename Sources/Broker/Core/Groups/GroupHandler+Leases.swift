@@ -21,11 +21,13 @@ import Policy
 /// to that member; see `InboxMachine+Takes`.
 extension GroupHandler {
     /// Handles messages that a group's inbox has leased to a member on this worker.
-    func receiveGroupPush(_ body: RawSpan) {
-        guard let push = body.withUnsafeBytes({ GroupPushMessage.decode($0) }) else {
+    /// `attached` is the record of the only entry, if the frame lacks it.
+    func receiveGroupPush(_ body: RawSpan, attached: [UInt8]? = nil) {
+        guard var push = body.withUnsafeBytes({ GroupPushMessage.decode($0) }) else {
             services.metrics[.damagedFrames] &+= 1
             return
         }
+        if let attached, !push.entries.isEmpty { push.entries[0].record = attached }
         let member = SessionRef(token: push.connectionToken)
         if services.find(member) == nil { resendFinalCredit(push) }
         services.withSession(member) { session in
@@ -35,7 +37,7 @@ extension GroupHandler {
             if services.clock.readTime >= groupMembers.unfencedUntil,
                 membership.hasKeys(services.options)
             {
-                if groupMembers.hold(body.array, for: membership) { return }
+                if groupMembers.hold((body.array, attached), for: membership) { return }
                 return services.disconnect(
                     session, .serverBusy, .disconnect(.serverBusy(reason: "no lease")))
             }

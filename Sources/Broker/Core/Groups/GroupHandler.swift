@@ -42,6 +42,8 @@ final class GroupHandler {
 
     /// Takes a renewal of this node's lease, and handles the pushes that have waited for it.
     func recordLease(_ update: LeaseUpdate) {
-        for push in groupMembers.record(update) { push.withRawSpan(receiveGroupPush) }
+        for push in groupMembers.record(update) {
+            push.body.withRawSpan { receiveGroupPush($0, attached: push.attached) }
+        }
     }
 }

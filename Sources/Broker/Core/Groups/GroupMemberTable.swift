@@ -4,6 +4,8 @@ import KV
 /// The sessions of one worker that are members of shared groups, and the timer that renews their
 /// credit. Owned by the worker. At most one timer for that is set.
 struct GroupMemberTable {
+    typealias HeldPush = (body: [UInt8], attached: [UInt8]?)
+
     private var members = CellSet()
     private var hasTimer = false
     /// The timers that continue the pass after a change of ranges, and the periodic pass.
@@ -13,7 +15,7 @@ struct GroupMemberTable {
     /// silence that leads to a fence may begin before the last lease request.
     private(set) var unfencedUntil = Instant.distantFuture
     /// The pushes that wait for a lease, and their size for each membership.
-    private var held: [[UInt8]] = []
+    private var held: [HeldPush] = []
     private var heldBytes: [ObjectIdentifier: Int] = [:]
     /// Credit bounds the stored messages among them, and this bounds QoS 0.
     private static let heldBytesMax = 16 << 20
@@ -25,16 +27,17 @@ struct GroupMemberTable {
 
     /// Keeps a push with keys until the node has a new lease. After a pause of this node, the keys
     /// may be at other members already. Returns false if too much is held.
-    mutating func hold(_ push: [UInt8], for membership: GroupMembership) -> Bool {
+    mutating func hold(_ push: HeldPush, for membership: GroupMembership) -> Bool {
         let bytes = heldBytes[ObjectIdentifier(membership)] ?? 0
         guard bytes < Self.heldBytesMax else { return false }
-        heldBytes[ObjectIdentifier(membership)] = bytes + push.count
+        heldBytes[ObjectIdentifier(membership)] =
+            bytes + push.body.count + (push.attached?.count ?? 0)
         held.append(push)
         return true
     }
 
     /// Records a lease on `system`, and returns the pushes that have waited for it.
-    mutating func record(_ lease: LeaseUpdate) -> [[UInt8]] {
+    mutating func record(_ lease: LeaseUpdate) -> [HeldPush] {
         unfencedUntil = lease.until
         heldBytes = [:]
         return exchange(&held, with: [])

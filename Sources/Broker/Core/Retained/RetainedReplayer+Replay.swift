@@ -133,6 +133,7 @@ extension RetainedReplayer {
     func replayInserted(_ copy: ReplayedCopy, _ outcome: InsertOutcome?) {
         let task = copy.task
         task.inserting -= 1
+        if copy.size >= services.largeBytesMin { sharedReplays.largeCopies -= 1 }
         guard let session = services.find(task.session) else {
             if let holder = task.holder { completeIntents(holder) }
             return
@@ -222,6 +223,7 @@ extension RetainedReplayer {
             tenant: tenant, filter: task.filter, cursor: task.position.cursor,
             messagesMax: UInt32(messagesMax),
             bytesMax: UInt32(WorkerLimits.retainedPageBytes), into: &query)
+        RetainQuery.allowAttachment(&query)
         guard send(query.array, to: task.position.key, for: task) else {
             replayFailed(task, session)
             return
@@ -271,13 +273,12 @@ extension RetainedReplayer {
         }
         var page = ReplayPage()
         let visitsBefore = machine.metrics.walkVisits
-        let end = machine.walk(
-            RetainWalk(
-                tenant: services.tenants.name(of: session.pointee.tenant), filter: task.filter,
-                cursor: task.position.cursor,
-                messagesMax: min(room, task.left, WorkerLimits.retainedPageMessages)),
-            engine: home.engine
-        ) { version, record in
+        var walk = RetainWalk(
+            tenant: services.tenants.name(of: session.pointee.tenant), filter: task.filter,
+            cursor: task.position.cursor,
+            messagesMax: min(room, task.left, WorkerLimits.retainedPageMessages))
+        walk.largeBytesMin = sendBuffer.attachedBytesMin
+        let end = machine.walk(walk, engine: home.engine) { version, record in
             page.messages += 1
             page.bytes += record.count
             if version <= snapshot {
@@ -338,7 +339,17 @@ extension RetainedReplayer {
     }
 
     private func send(_ query: [UInt8], to key: [UInt8], for task: ReplayTask) -> Bool {
-        services.sendQuery(.retain, key, query) { [self] in retainedPage(task, $0, $1) }
+        services.sendQuery(.retain, key, query) { [self] completion, result in
+            guard let incoming = services.attachments.responseRecord.take() else {
+                return retainedPage(task, isDone: completion.status == .done, result, nil)
+            }
+            let response = result.array
+            incoming.whenEnded { [self] record in
+                let isDone = record?.withBytes { Message.isRecord(RawSpan(_unsafeBytes: $0)) }
+                response.withRawSpan { retainedPage(task, isDone: isDone == true, $0, record) }
+                withExtendedLifetime(record) {}
+            }
+        }
     }
 
     private func isRetried(_ task: ReplayTask) -> Bool {
@@ -376,18 +387,16 @@ extension RetainedReplayer {
         }
     }
 
-    private func retainedPage(_ task: ReplayTask, _ completion: Completion, _ result: RawSpan) {
+    /// `attached` is the record of the page's only item, if that is large.
+    private func retainedPage(
+        _ task: ReplayTask, isDone: Bool, _ result: RawSpan, _ attached: LargeRecord?
+    ) {
         pageQueries.release(&task.charge)
         guard !task.isCancelled, let session = services.find(task.session),
             session.pointee.phase == .live
         else { return }
         services.replays.endPage(of: task)
-        guard completion.status == .done, let response = RetainResponse(result) else {
-            replayFailed(task, session)
-            resumeQueuedReplays(session)
-            return
-        }
-        guard mayStore(session) else {
+        guard isDone, let response = RetainResponse(result), mayStore(session) else {
             replayFailed(task, session)
             resumeQueuedReplays(session)
             return
@@ -399,13 +408,15 @@ extension RetainedReplayer {
             task.survey == nil ? requestNextPage(task, session) : queryRangeVersion(task, session)
             return
         }
-        if response.isBusy {
+        let large = attached?.bytes
+        let bytes = large?.count ?? response.items.reduce(0) { $0 + Int($1.record.count) }
+        if response.isBusy || large.map({ mustWait($0, response, task, session) }) == true {
             resumeQueuedReplays(session)
             requestNextPage(task, session)
             return
         }
         let snapshot = task.snapshot(response.lastVersion)
-        if awaitsLiveCopy(in: response, result, through: snapshot, task, session),
+        if awaitsLiveCopy(in: response, result, large, through: snapshot, task, session),
             isRetried(task)
         {
             task.recordLiveCopyWait()
@@ -416,12 +427,11 @@ extension RetainedReplayer {
         for item in response.items where item.version <= snapshot {
             task.sent += 1
             result.withUnsafeBytes {
-                let record = UnsafeRawBufferPointer(rebasing: $0[item.record.range])
+                let record = large ?? UnsafeRawBufferPointer(rebasing: $0[item.record.range])
                 replay(record, item.version, task, session)
             }
             guard session.pointee.phase == .live else { return }
         }
-        let bytes = response.items.reduce(0) { $0 + Int($1.record.count) }
         pageSizes.record(
             bytes, task.sizeKey(session.pointee.tenant, services.hash), session.pointee.tenant,
             now: services.now)
@@ -434,15 +444,29 @@ extension RetainedReplayer {
         )
     }
 
+    /// Whether a large record needs a copy for which its tenant has no room. It is read again later.
+    @inline(never)
+    private func mustWait(
+        _ record: UnsafeRawBufferPointer, _ response: RetainResponse, _ task: ReplayTask,
+        _ session: SessionHandle
+    ) -> Bool {
+        let tenant = session.pointee.tenant
+        pageSizes.record(
+            record.count, task.sizeKey(tenant, services.hash), tenant, now: services.now)
+        let version = task.marksCopies(session) ? response.items.first?.version : nil
+        let key = SharedRecords.key(of: record, asCopyOf: version, services.hash)
+        return !services.sharedRecords.mayContain(key) && waitsForMemory(task, session)
+    }
+
     /// A commit runs ahead of its `PublishLine`. Replaying such a message would let it overtake its
     /// publisher's earlier ones, so the page is read again later.
     private func awaitsLiveCopy(
-        in response: RetainResponse, _ result: RawSpan, through snapshot: UInt64,
-        _ task: ReplayTask, _ session: SessionHandle
+        in response: RetainResponse, _ result: RawSpan, _ large: UnsafeRawBufferPointer?,
+        through snapshot: UInt64, _ task: ReplayTask, _ session: SessionHandle
     ) -> Bool {
         result.withUnsafeBytes { bytes in
             response.items.contains { item in
-                let record = UnsafeRawBufferPointer(rebasing: bytes[item.record.range])
+                let record = large ?? UnsafeRawBufferPointer(rebasing: bytes[item.record.range])
                 let message = Message(record: record, tenant: session.pointee.tenant)
                 guard item.version <= snapshot,
                     task.expectsLiveCopy(from: message.publishedAt, now: services.messageTime)
@@ -539,7 +563,7 @@ extension RetainedReplayer {
         _ session: SessionHandle
     ) {
         let tenant = session.pointee.tenant
-        let isMarked = session.pointee.windows.isStored && task.maximumQoS != .atMostOnce
+        let isMarked = task.marksCopies(session)
         let shared =
             record.count < WorkerLimits.sharedPayloadMin
             ? nil : share(record, asCopyOf: isMarked ? version : nil, tenant)
@@ -562,7 +586,7 @@ extension RetainedReplayer {
                 clientID: session.pointee.clientID, incarnation: stored.incarnation)
             stored.depthEstimate.add(copy.size)
             task.inserting += 1
-            guard let shared, shared.isKnown || block.count > LargePacketGate.smallBytesMax else {
+            guard let shared, shared.isKnown || block.count >= services.largeBytesMin else {
                 return storeReplayed(block, for: [copy])
             }
             sharedReplays.add(copy, of: block, isPopular: shared.isKnown, now: services.now)
@@ -574,15 +598,12 @@ extension RetainedReplayer {
         }
     }
 
-    /// A shared record must not change, so it gets its mark first.
     private func share(
         _ record: UnsafeRawBufferPointer, asCopyOf version: UInt64?, _ tenant: TenantSlot
     ) -> (block: SharedBlock, isKnown: Bool) {
-        guard let version else { return services.share(record, tenant) }
-        let copy = SharedBlock.copy(of: record)
-        defer { copy.release() }
-        MessageRecord.markAsCopy(of: version, copy.mutableBytes)
-        return services.share(copy.bytes, tenant)
+        let shared = services.sharedRecords.block(for: record, asCopyOf: version, services.hash)
+        services.output.memory.charge(shared.block, to: tenant)
+        return shared
     }
 
     /// Whether this retained message, or a newer one on its topic, was delivered live while the
@@ -608,20 +629,13 @@ extension RetainedReplayer {
         return false
     }
 
-    /// Inserts the waiting messages whose turn it is. Each range gets a copy of its own, so a large
-    /// message goes to one at a time, and only as fast as large publishes would.
+    /// Inserts the waiting messages whose turn it is. A large one goes to one range after another,
+    /// and collects further sessions meanwhile.
     func storeSharedReplays() {
         defer { sharedReplays.armTimer(&services.timers, now: services.now) }
-        // The client counts a batch only after it has sent it, at the end of the turn.
-        var startedBytes = 0
         while let message = sharedReplays.next(now: services.now) {
-            let size = message.record.block.count
-            let isLarge = size > LargePacketGate.smallBytesMax
-            if isLarge {
-                let ahead = client.largeBatchBytes(at: services.now) + startedBytes
-                guard services.mayStartLarge(size, behind: ahead) else { return }
-                startedBytes += size
-            }
+            let isLarge = message.record.block.count >= services.largeBytesMin
+            if isLarge, sharedReplays.largeCopies > 0 { return }
             let range = inboxRange(of: message.copies[0])
             let copies = sharedReplays.take { !isLarge || inboxRange(of: $0) == range }
             withExtendedLifetime(message.record) { storeReplayed($0.block, for: copies) }
@@ -642,6 +656,10 @@ extension RetainedReplayer {
             tenant: services.tenants.name(of: tenant), source: nil,
             expiry: message.remainingSeconds(services.messageTime),
             terms: router.insertTerms(tenant))
+        if record.count >= services.largeBytesMin {
+            inserts.refer(to: LargeRecord(sharing: record))
+            sharedReplays.largeCopies += copies.count
+        }
         var byBatch: [ObjectIdentifier: [ReplayedCopy]] = [:]
         for copy in copies {
             copy.clientID.withUnsafeBytes { clientID in
@@ -663,5 +681,12 @@ extension RetainedReplayer {
                 services.operations.refusedInserts.append(insert)
             }
         }
+    }
+}
+
+extension ReplayTask {
+    /// Whether the messages are replayed into a queue, where they are marked as copies.
+    fileprivate func marksCopies(_ session: SessionHandle) -> Bool {
+        session.pointee.windows.isStored && maximumQoS != .atMostOnce
     }
 }

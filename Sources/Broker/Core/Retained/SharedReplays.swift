@@ -25,6 +25,8 @@ struct SharedReplays {
     private var byRecord: [UInt: Waiting] = [:]
     /// When the earliest timer fires. A later one may be set too, and then finds nothing to do.
     private var timerAt = Instant.distantFuture
+    /// The copies of a large message that are being inserted.
+    var largeCopies = 0
 
     /// `isPopular` says that another session has just read the message, so more may follow.
     mutating func add(_ copy: ReplayedCopy, of record: SharedBlock, isPopular: Bool, now: Instant) {
@@ -57,7 +59,7 @@ struct SharedReplays {
     }
 
     mutating func armTimer(_ timers: inout TimerWheel, now: Instant) {
-        let next = due.isEmpty ? collecting.first?.dueAt : now + LargePacketGate.pollInterval
+        let next = due.isEmpty ? collecting.first?.dueAt : now + LargeMemory.pollInterval
         guard let next, next < timerAt || timerAt <= now else { return }
         timerAt = next
         _ = timers.schedule(at: next, token: 0, kind: TimerKind.sharedReplays.rawValue)

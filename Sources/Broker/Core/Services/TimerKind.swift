@@ -59,4 +59,6 @@ enum TimerKind: UInt32 {
     case idleMemory
     /// The next query of a `Shortcut`, and the end of an unused invitation.
     case shortcut, invitation
+    /// Continues whatever waits for `LargeMemory`, or for a large record.
+    case largeRecords
 }

@@ -84,9 +84,6 @@ package protocol WorkerPort: AnyObject {
     /// are. For another node, this counts the mail to all its workers.
     func mailInTransit(to address: WorkerAddress) -> Int
 
-    /// Whether the node's memory lets a large message start now; see `LargeMessagePace`.
-    func takeLargeTurn(size: Int) -> Bool
-
     /// The cluster has fenced this node's epoch, or a range has lost writes of that epoch. The node
     /// must start a new epoch before it can serve again.
     func nodeWasFenced()
@@ -157,7 +154,6 @@ extension WorkerPort {
     package func staysWithOpenSSL(_ connection: ConnectionKey) -> Bool { false }
     package var accessInspector: AccessInspector? { nil }
     package func kernelOutputCount(_ connection: ConnectionKey) -> Int { 0 }
-    package func takeLargeTurn(size: Int) -> Bool { true }
     package var hasAccessRules: Bool { accessInspector?.hasRules == true }
 }
 

@@ -46,6 +46,12 @@ final class WorkerServices {
     var draining = DrainController()
     var sweep = SettingsSweep()
     var largePackets = LargePacketGate()
+    let attachments: AttachedFrames
+    /// A payload of this size is large.
+    let largeBytesMin: Int
+    /// When the earliest timer of kind `largeRecords` fires.
+    var largeReviewAt = Instant.distantFuture
+    var mailAllowance = MailAllowance()
     /// Keep-alive and write timeouts are deferred until this instant: after a stall of the loop,
     /// client packets may still be unread. See `WorkerLimits.stallGracePeriod`.
     var timeoutsDeferredUntil = Instant.zero
@@ -85,6 +91,10 @@ final class WorkerServices {
         host = parts.host
         overload = OverloadController(options)
         filters = FilterTable(seed: options.seed)
+        attachments = AttachedFrames(on: options.address.node, parts.sendBuffer)
+        largeBytesMin = max(options.load.large.bytesMin, WorkerLimits.sharedPayloadMin)
+        sendBuffer.large = options.load.large
+        sendBuffer.offers = RecordOffers(node: options.address.node, era: options.epoch.rawValue)
         host.unhandledMail = { [shell] address in shell.use { $0.mailInTransit(to: address) } }
     }
 
@@ -100,8 +110,7 @@ final class WorkerServices {
     @inline(__always)
     var nextDeadline: Instant {
         min(
-            min(timers.nextDeadline, draining.nextDeadline),
-            min(largePackets.nextReview, input.mail.nextReview),
+            min(timers.nextDeadline, draining.nextDeadline), input.mail.nextReview,
             min(subscribing.nextDeadline(now: now), storageReads.nextDeadline(now: now)))
     }
 

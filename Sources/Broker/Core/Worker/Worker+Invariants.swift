@@ -11,7 +11,6 @@ extension Worker {
         checkPauses(&findings)
         deliverer.checkInvariants(&findings)
         router.checkInvariants(&findings)
-        services.largePackets.checkInvariants(&findings)
         var sentences = findings.sentences
         host.forEachMachine { range, machine in
             guard let inbox = machine as AnyObject as? InboxMachine else { return }
@@ -33,6 +32,10 @@ extension Worker {
         }
         services.subscribing.findLeftovers(of: "subscription changes", &findings)
         services.largePackets.findLeftovers(&findings)
+        services.attachments.findLeftovers(&findings)
+        for pool in [LargeMemory.Pool.uploads, .deliveries, .arrivals] {
+            findings.expectNone(services.nodeLoad.large.byteCount(of: pool), "bytes of \(pool)")
+        }
         services.storageReads.findLeftovers(&findings)
         services.output.memory.findLeftovers(&findings)
         services.tenants.findLeftovers(&findings)

@@ -15,15 +15,16 @@ extension Worker {
         if let epoch, let ended = host.nodeRegistry[sender.node]?.ended {
             isFenced = epoch <= ended
         }
+        var isRare = isFenced || services.attachments.concerns(.init(address: sender, epoch: epoch))
         let isWhole = SendBuffer.forEachFrame(in: bytes) { kind, body in
             // A fence has released that epoch's client IDs, and nothing would release them again.
             if kind == .ownerAnnounce, let epoch, host.hasFenced(sender.node, epoch) { return }
-            switch isFenced ? FencedMail(kind, body) : .handled {
-            case .handled: handle(kind, body, from: sender)
-            case .ignored: break
-            case .lost: services.metrics[.deliveriesLost] &+= 1
-            }
+            guard isRare || kind == .attachment else { return handle(kind, body, from: sender) }
+            isRare = true
+            handleInOrder(
+                kind, body, from: .init(address: sender, epoch: epoch), isFenced: isFenced)
         }
+        if isRare { advanceAttachments() }
         if !isWhole { services.metrics[.damagedFrames] &+= 1 }
         if router.isLeaseReviewDue { router.reviewRouteLeases() }
         drainCompletions()
@@ -32,19 +33,19 @@ extension Worker {
     /// Takes an admin request from a thread outside the loops. Empty bytes only wake the worker.
     package func receiveOutside(_ bytes: UnsafeRawBufferPointer) { admin.receiveLocal(bytes) }
 
-    private func handle(_ kind: MessageKind, _ body: RawSpan, from sender: WorkerAddress) {
+    func handle(_ kind: MessageKind, _ body: RawSpan, from sender: WorkerAddress) {
         switch kind {
         case .proposal, .largeProposal, .query, .inboxCredit, .ownerReleased, .inboxUnlogged,
             .ownerAnnounce, .groupCredit, .leaseRequest, .entryCommitted,
             .entryRefused, .leadership, .readPermit, .leaseGrant, .ownerResyncDone,
-            .checkpointRequest, .cacheLeaseRequest,
+            .checkpointRequest, .cacheLeaseRequest, .batchOffer,
             .snapshotReady, .replicaRemoved, .replicaForgotten, .nodeSilent:
             host.receive(kind, body, from: sender, now: now)
         case .proposalResponse, .queryResponse:
             client.receive(kind, body, from: sender, now: now, completions: completions)
             if client.rangeWithLostWrites != nil { restartAfterLostWrites() }
-        case .batchOffer, .largePart: host.receive(kind, body, from: sender, now: now)
-        case .largeWanted: client.receiveWanted(body, from: sender, sendBuffer, now: now)
+        case .largePart: receiveLargePart(body, from: sender)
+        case .largeWanted: receiveLargeWanted(body, from: sender)
         case .rangeMap: receiveRangeMap(body, from: sender)
         case .loadUpdate, .loadRelay: host.receiveLoad(kind, body, from: sender, now: now)
         case .balancerDecision: reportBalancerDecisions(body)
@@ -96,7 +97,7 @@ extension Worker {
         case .gathering: services.receiveGatheringNotice(body, from: sender)
         case .adminResponse: admin.receiveResponse(body)
         case .linked, .entryProposal, .markedProposal, .entriesCovered, .replicaOpened, .raft,
-            .nodeAlive, .nodeHealth, .routePatchApplied, .largeAppend,
+            .nodeAlive, .nodeHealth, .routePatchApplied, .attachment, .largeAppend,
             .readRequest, .snapshotPart, .snapshotStatus, .replicaQuery, .replicaGone,
             .reconfigureRequest, .snapshotUnused, .replicaStopped, .gossipAddress, .relayed:
             break
@@ -166,6 +167,7 @@ extension Worker {
             router.renewCacheLeases()
             // A response to a request may have changed the range map.
             router.requestLeaseReview()
+            dropOffersToLostNodes()
         }
         if update.range.store == .dist { router.recordLease(update) }
     }

@@ -73,6 +73,7 @@ extension Worker {
                 deliverer.direct.invitationTimerFired($0)
             }
         case .streams: subscriptionHandler.streams?.tick()
+        case .largeRecords: reviewLargeRecords()
         case .sharedReplays: replayer.storeSharedReplays()
         case .readAhead: router.resumeBlockedSubscribers()
         case .outboxOutcome:

@@ -53,6 +53,20 @@ package struct OutboxPutCommand: Equatable, Sendable {
             $0.append(bigEndian: $1.packetID)
             $0.append(bytes32: $1.record)
         }
+        encodeOptions(into: &writer)
+    }
+
+    /// Writes the command up to its only record, which is empty here and has `recordBytes`.
+    package func encodeHead(recordBytes: Int, into writer: inout ByteWriter) {
+        var options = ByteWriter()
+        encodeOptions(into: &options)
+        InboxCommand.outboxPut(self).encode(into: &writer)
+        writer.truncate(to: writer.count - options.count)
+        writer.patch(bigEndian: UInt32(recordBytes), at: writer.count - 4)
+    }
+
+    /// Writes what follows the records.
+    package func encodeOptions(into writer: inout ByteWriter) {
         let hasFingerprints = items.contains { $0.fingerprint != .unknown }
         if !options.isEmpty || hasFingerprints { writer.append(options.rawValue) }
         for item in items where hasFingerprints {

@@ -32,11 +32,11 @@ package struct PushedEntry {
 package struct PushedEntries {
     package let connectionToken: UInt64
     package let ownerEpoch: OwnerEpoch
-    private let count: Int
+    private var count: Int
     /// The record of all entries, if the frame has it only once.
-    private let shared: UnsafeRawBufferPointer?
+    private var shared: UnsafeRawBufferPointer?
     /// Positioned at the first entry.
-    private let start: FieldReader
+    private var start: FieldReader
 
     /// Reads the body of `MessageKind.inboxPush`. Returns nil if any part is malformed.
     package init?(_ bytes: UnsafeRawBufferPointer) {
@@ -48,11 +48,12 @@ package struct PushedEntries {
 
     /// Reads the body of `MessageKind.inboxPushShared`. Returns nil if any part is malformed.
     package static func shared(
-        _ bytes: UnsafeRawBufferPointer
+        _ bytes: UnsafeRawBufferPointer, attached: UnsafeRawBufferPointer? = nil
     ) -> (record: UnsafeRawBufferPointer, pushes: [PushedEntries])? {
         var fields = FieldReader(bytes)
         guard fields.u8() == InboxLimits.formatVersion else { return nil }
-        let record = fields.slice32()
+        let inline = fields.slice32()
+        let record = attached ?? inline
         var pushes: [PushedEntries] = []
         while fields.isValid, fields.remaining > 0 {
             pushes.append(PushedEntries(&fields, shared: record))
@@ -72,6 +73,24 @@ package struct PushedEntries {
             _ = fields.slice(Int(fields.u8()) * 4)
             if shared == nil { _ = fields.slice32() }
         }
+    }
+
+    /// Removes and returns the last entry if it lacks its record, which is then `record`.
+    package mutating func removeLast(attaching record: UnsafeRawBufferPointer) -> PushedEntries? {
+        var (last, fields) = (self, start)
+        var isLacking = false
+        for _ in 0..<count {
+            last.start = fields
+            _ = fields.u64()
+            let flags = PushFlags(rawValue: fields.u8())
+            _ = fields.slice(Int(fields.u8()) * 4)
+            isLacking = fields.slice32().isEmpty && !flags.owesPubrel
+        }
+        guard isLacking else { return nil }
+        count -= 1
+        last.count = 1
+        last.shared = record
+        return last
     }
 
     /// Calls `body` with each entry until it returns false.

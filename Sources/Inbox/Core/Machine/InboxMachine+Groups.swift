@@ -300,6 +300,7 @@ extension InboxMachine {
         leases.nextUnleased = entry.sequence + 1
         // A copy of the whole member would retain each of its arrays.
         let (address, token) = (leases.members[best].address, leases.members[best].token)
+        let record = output.attachIfLarge(record, to: address)
         sendGroupPush(index, to: address, token: token, output) { writer in
             writer.append(bigEndian: UInt16(1))
             writer.append(bigEndian: entry.sequence)
@@ -320,6 +321,7 @@ extension InboxMachine {
         leases.advanceRuns(to: time)
         let end = sessions[index].pointee.nextSequence
         var page = EntryPage(entriesMax: queue.pacer.entriesMax(end: end))
+        page.attachedBytesMin = output.sendBuffer.attachedBytesMin
         // An abandoned member must not fill the queue that the others need.
         let awaitsAbsent = !queue.wasNearlyFull && queue.isBelowHalf(sessions[index].pointee.limits)
         if !awaitsAbsent { leases.reviewAbsent() }
@@ -362,11 +364,12 @@ extension InboxMachine {
         guard !page.entries.isEmpty else { return }
         leases.isReading = true
         queue.pacer.recordPage(end: end)
-        _ = read(index, page.keys, .group(page.entries), output)
+        _ = read(index, page, byteCount: 0, .group(page.entries), output)
     }
 
     func completeGroupRead(
-        _ index: Int32, _ entries: [EntryRead], _ values: [[UInt8]?], _ output: MachineOutput
+        _ index: Int32, _ entries: [EntryRead], _ values: [[UInt8]?], _ large: LargeRecord?,
+        _ output: MachineOutput
     ) {
         guard let leases = sessions[index].pointee.leases else { return }
         leases.isReading = false
@@ -386,6 +389,9 @@ extension InboxMachine {
                 continue
             }
             let former = formerTaker(of: entry, for: member.name, in: index)
+            if let large, one.sequence == entries.last?.sequence {
+                output.sendBuffer.attach(large, to: member.address)
+            }
             sendGroupPush(
                 index, to: member.address, token: member.token, formerTaker: former, output
             ) { writer in

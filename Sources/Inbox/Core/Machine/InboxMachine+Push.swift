@@ -104,7 +104,10 @@ extension InboxMachine {
     /// called before anything else is pushed to these owners, so that their entries stay in order.
     func pushShared(_ record: UnsafeRawBufferPointer, _ output: MachineOutput) {
         guard sharers.mayHaveMail else { return }
+        let large = output.share(record)
+        let record = large == nil ? record : UnsafeRawBufferPointer(start: nil, count: 0)
         for block in sharers.blocks where !block.bytes.isEmpty {
+            if let large { output.sendBuffer.attach(large, to: block.address) }
             output.sendBuffer.send(.inboxPushShared, to: block.address) { writer in
                 writer.append(InboxLimits.formatVersion)
                 writer.append(bytes32: record)
@@ -160,6 +163,7 @@ extension InboxMachine {
     ) {
         guard let pusher = pusher(of: index) else { return }
         pusher.pointee.recordPush(bytes: record.count)
+        let record = output.attachIfLarge(record, to: pusher.pointee.address)
         output.sendBuffer.send(.inboxPush, to: pusher.pointee.address) { writer in
             writer.append(
                 pushTo: pusher.pointee.token, epoch: sessions[index].pointee.ownerEpoch, count: 1)
@@ -205,6 +209,7 @@ extension InboxMachine {
             return
         }
         var page = EntryPage(entriesMax: queue.pacer.entriesMax(end: session.pointee.nextSequence))
+        page.attachedBytesMin = output.sendBuffer.attachedBytesMin
         var qos2End: UInt64?
         var at = queue.firstIndex(atOrAfter: pusher.pointee.nextSequence)
         var isCaughtUp = true
@@ -242,7 +247,7 @@ extension InboxMachine {
             pusher.pointee.push = .waitingToRead
             waitToRead(index)
         } else {
-            let token = read(index, page.keys, byteCount: page.bytes, .push(page.entries), output)
+            let token = read(index, page, byteCount: page.bytes, .push(page.entries), output)
             pusher.pointee.beginRead(token)
             queue.pacer.recordPage(end: session.pointee.nextSequence)
         }
@@ -301,6 +306,7 @@ extension InboxMachine {
                 read.bodyValue = page.keys.count
                 page.keys.append(key.array)
             }
+            if entry.byteCount >= page.attachedBytesMin { page.largeBytes = Int(entry.byteCount) }
         }
         page.entries.append(read)
         page.bytes += Int(entry.byteCount)
@@ -323,13 +329,14 @@ extension InboxMachine {
 
     func completePush(
         _ index: Int32, _ token: UInt64, _ entries: [EntryRead],
-        _ values: [[UInt8]?], _ output: MachineOutput
+        _ values: [[UInt8]?], _ large: LargeRecord?, _ output: MachineOutput
     ) {
         let session = sessions[index]
         guard let pusher = pusher(of: index), pusher.pointee.endRead(token) else { return }
         var done = session.pointee.queue == nil ? entries.count : 0
         if let queue = session.pointee.queue {
             let sentThrough = session.pointee.sentThrough
+            if let large { output.sendBuffer.attach(large, to: pusher.pointee.address) }
             output.sendBuffer.send(.inboxPush, to: pusher.pointee.address) { writer in
                 writer.append(
                     pushTo: pusher.pointee.token, epoch: session.pointee.ownerEpoch, count: 0)
@@ -343,7 +350,8 @@ extension InboxMachine {
                             isRedelivery: entry.qos > 0 && entry.sequence <= sentThrough)
                         // The row is not readable yet. Stop here; the next credit triggers a retry.
                         guard let bytes else { break }
-                        pusher.pointee.recordPush(bytes: bytes)
+                        let isAttached = bytes == 0 && !entry.isReleased
+                        pusher.pointee.recordPush(bytes: isAttached ? large?.count ?? 0 : bytes)
                         count += 1
                     }
                     done += 1
@@ -362,9 +370,12 @@ struct EntryPage {
     var entries: [EntryRead] = []
     var keys: [[UInt8]] = []
     var bytes = 0
+    /// A message of this size ends the page, and `largeBytes` is then its size.
+    var attachedBytesMin = Int.max
+    var largeBytes = 0
 
     var hasRoom: Bool {
-        entries.count < entriesMax && bytes < InboxLimits.pushPageBytes
+        entries.count < entriesMax && bytes < InboxLimits.pushPageBytes && largeBytes == 0
     }
 }
 

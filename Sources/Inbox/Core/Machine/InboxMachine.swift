@@ -219,7 +219,8 @@ package final class InboxMachine: RangeMachine {
                 let whole = PendingPeek(ticket: ticket, part: 0..<Int.max)
                 peek(session, from: first, limit: Int(limit), whole, output)
             case .slice(let session, let sequence, let offset, let count):
-                let part = PendingPeek(ticket: ticket, part: Int(offset)..<Int(offset) + Int(count))
+                var part = PendingPeek(ticket: ticket, part: Int(offset)..<Int(offset) + Int(count))
+                part.attachedBytesMin = output.sendBuffer.attachedBytesMin
                 peek(session, from: sequence, limit: 1, part, output)
             case .keyedPublish(let publisher, let key):
                 keyedPublish(publisher, key: key, ticket, output)
@@ -294,7 +295,7 @@ package final class InboxMachine: RangeMachine {
                 .rangeReport, .remoteRanges, .inboxCommand, .memberRoom, .outboxOutcome,
                 .isolation, .rebalance, .flapping, .gathering, .largeProposal, .retainedOrder,
                 .willSearch, .direct, .directResponse, .invitation, .batchOffer, .largeAppend,
-                .largeWanted, .largePart:
+                .largeWanted, .largePart, .attachment:
                 break
             }
         }
@@ -313,10 +314,11 @@ package final class InboxMachine: RangeMachine {
             return completeExpiryRead(token, values, output)
         }
         readBytes -= read.byteCount
+        let (values, large) = (read.large?.complete(values) ?? values, read.large?.record)
         // Serve the waiting records before this one requests its next page.
         if !expiryScans.isIdle { continueScans(after: token, output) }
         pumpWaiting(output)
-        if case .peek(let peek) = read.purpose { peek.complete(values, output) }
+        if case .peek(let peek) = read.purpose { peek.complete(values, large, output) }
         if case .delayed(let page, let ticket) = read.purpose {
             output.respond(ticket) { page.respond(values, into: &$0) }
         }
@@ -327,9 +329,9 @@ package final class InboxMachine: RangeMachine {
         if case .stream(let scan) = read.purpose { completeScan(scan, of: index, values, output) }
         guard leaderTerm != nil, index >= 0 else { return }
         switch read.purpose {
-        case .push(let entries): completePush(index, token, entries, values, output)
+        case .push(let entries): completePush(index, token, entries, values, large, output)
         case .outbox(let entries): completeOutboxRead(index, entries, values, output)
-        case .group(let entries): completeGroupRead(index, entries, values, output)
+        case .group(let entries): completeGroupRead(index, entries, values, large, output)
         case .pagedEntries(let first): completePagedRead(index, first: first, values, output)
         case .handOver(let first): completeHandOverRead(index, first: first, values, output)
         case .peek, .stream, .delayed, .withdrawals: break
@@ -410,6 +412,7 @@ struct PendingRead {
     var purpose: Purpose
     /// This read's contribution to `InboxMachine.readBytes`.
     var byteCount: Int
+    var large: LargeRead?
 }
 
 /// An entry whose row, shared body or both are being read.

@@ -12,9 +12,11 @@ struct PendingPeek {
     var next: UInt64 = 0
     /// Ends the response at a row that could not be read, so that its reader cannot pass it.
     var endsAtMissingRow = false
+    /// The wanted part of a record of this size is attached to the response.
+    var attachedBytesMin = Int.max
 
     /// Responds with the messages that were read. One that has left the queue meanwhile is omitted.
-    func complete(_ values: [[UInt8]?], _ output: MachineOutput) {
+    func complete(_ values: [[UInt8]?], _ large: LargeRecord?, _ output: MachineOutput) {
         var previews = PeekResponse(next: next)
         var whole = RecordsResponse(next: next)
         for (read, known) in zip(entries, flags) {
@@ -40,6 +42,9 @@ struct PendingPeek {
             }
             if let preview { previews.messages.append(preview) }
         }
+        if let large, let part = part?.clamped(to: 0..<large.count), !part.isEmpty {
+            output.attachment = (ticket, large.part(part))
+        }
         output.respond(ticket) { writer in
             writer.append(status: .ok)
             if part != nil { whole.encode(into: &writer) } else { previews.encode(into: &writer) }
@@ -58,7 +63,7 @@ extension InboxMachine {
         guard index >= 0, sessions[index].pointee.hasQueue else {
             return output.respond(ticket) { $0.append(status: .noSession) }
         }
-        var page = EntryPage()
+        var page = EntryPage(attachedBytesMin: query.attachedBytesMin)
         var peek = query
         unpackQueue(index)
         if let queue = sessions[index].pointee.queue {
@@ -72,9 +77,9 @@ extension InboxMachine {
     func read(_ page: EntryPage, of index: Int32, for query: PendingPeek, _ output: MachineOutput) {
         var peek = query
         peek.entries = page.entries
-        guard !page.keys.isEmpty else { return peek.complete([], output) }
+        guard !page.keys.isEmpty else { return peek.complete([], nil, output) }
         switch hasRoomForRead ? output.requestRoom(forResponse: page.bytes) : .exhausted {
-        case .available: _ = read(index, page.keys, byteCount: page.bytes, .peek(peek), output)
+        case .available: _ = read(index, page, byteCount: page.bytes, .peek(peek), output)
         case .later: break
         case .exhausted: output.respond(peek.ticket) { $0.append(status: .crowded) }
         }

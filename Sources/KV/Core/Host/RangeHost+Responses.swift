@@ -18,6 +18,7 @@ extension RangeHost {
     }
 
     private func give(_ ticket: QueryTicket, _ part: ByteRange, _ replica: RangeReplica) {
+        let attached = output.attachment?.ticket == ticket ? output.attachment.take() : nil
         guard let open = responses.tickets.remove(ticket) else { return }
         // The range was split while the query was pending. The response may lack data that moved to
         // the other half.
@@ -27,10 +28,13 @@ extension RangeHost {
             refuse(open.query, .staleBoundary, to: open.address, replica)
             return
         }
-        respond(.queryResponse, to: open.address) { writer in
+        func write(into writer: inout ByteWriter) {
             QueryResponse(.answered, to: open.query).encode(into: &writer)
             writer.append(UnsafeRawBufferPointer(rebasing: output.responseBytes.bytes[part.range]))
         }
+        guard let attached else { return respond(.queryResponse, to: open.address, write) }
+        sendBuffer.attach(attached.record, to: open.address)
+        sendBuffer.send(.queryResponse, to: open.address, write)
     }
 
     /// Sends the held responses that no longer need to wait.

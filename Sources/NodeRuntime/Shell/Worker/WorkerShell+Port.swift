@@ -130,11 +130,6 @@ extension WorkerShell {
             : links?.backlog(to: address.node) ?? 0
     }
 
-    func takeLargeTurn(size: Int) -> Bool {
-        largeMessages.takeTurn(
-            size: size, nodes: worker.host.nodeRegistry.servingCount, options, now: loop.now)
-    }
-
     func mailInTransit(to address: WorkerAddress) -> Int {
         address.node == options.node
             ? loop.mailInTransit(to: address.worker)

@@ -107,7 +107,6 @@ final class WorkerShell: LoopHandler, WorkerPort {
     var isLeaving = false
     var hasLeft = false
     private var trimPolicy = MemoryTrimPolicy()
-    var largeMessages = LargeMessageMeter()
     private(set) var machine = MachineWatch()
     /// When to next log that startup or shutdown is taking long.
     private var nextNotice = Instant.zero

@@ -326,9 +326,11 @@ package final class MachineOutput {
     /// it.
     package var awaitsFence = false
 
-    /// The log entry that is being applied, if it is large. A part of it that a client can stall
-    /// must be moved to the pool `deliveries`.
+    /// The log entry that is being applied, if it is large. No client may keep a part of it.
     package var entry: LargeRecord? { writes.entry }
+
+    /// A record that goes with the response to a query; see `SendBuffer.attach`.
+    package var attachment: (ticket: QueryTicket, record: LargeRecord)?
 
     package init(sendBuffer: SendBuffer) { self.sendBuffer = sendBuffer }
 

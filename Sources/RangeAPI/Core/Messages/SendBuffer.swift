@@ -200,6 +200,8 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     case direct = 172
     case directResponse = 173
     case invitation = 174
+    /// Worker to worker: an `Attachment`, which belongs to the next frame.
+    case attachment = 180
 
     /// Whether only the leader handles this kind. Any other replica forwards it.
     @inlinable
@@ -299,6 +301,7 @@ package final class SendBuffer {
     }
     /// `LargeMemory.bytesMin`, which the path of small messages reads without reference counting.
     package private(set) var largeBytesMin = Int.max
+    package var offers = RecordOffers()
 
     package init() {}
 

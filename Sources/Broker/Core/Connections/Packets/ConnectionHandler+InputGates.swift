@@ -9,11 +9,12 @@ extension ConnectionHandler {
     @inline(never)
     func admitLargePacket(size: Int, received: Int, _ session: SessionHandle) -> Bool {
         guard session.pointee.phase == .live else { return true }
+        guard size <= nodeLoad.large.recordBytesMax else {
+            refuseForMemory(size: size, session)
+            return false
+        }
         let isReady =
-            received == size
-            && (size <= LargePacketGate.smallBytesMax
-                || services.largePackets.admit(
-                    session, size: size, now: services.now, fits: services.mayStartLarge))
+            received == size && (size < services.largeBytesMin || passesGate(size: size, session))
         if isReady {
             if !uploads.isEmpty { uploads.remove(session.ref, services.tenants) }
             return true
@@ -22,6 +23,21 @@ extension ConnectionHandler {
             session, size: size, received: received, services.tenants, services.limits,
             now: services.now)
         return isCharged && received < size || !services.beginYield(session, for: .largePacket)
+    }
+
+    private func passesGate(size: Int, _ session: SessionHandle) -> Bool {
+        // The fast paths for repeated packets charge no record.
+        router.forgetPublisher()
+        services.reviewLargeRecords(by: services.now + LargeMemory.pollInterval)
+        return services.largePackets.admit(session, size: size, nodeLoad.large, now: services.now)
+    }
+
+    private func refuseForMemory(size: Int, _ session: SessionHandle) {
+        services.metrics[.badPackets] &+= 1
+        let text = "a packet of \(size) bytes exceeds an eighth of the node's memory"
+        services.disconnect(
+            session, .packetTooLarge, .disconnect(.badPacket(cause: text)),
+            because: EventCause(text, "limits.memory"))
     }
 
     /// Whether a SUBSCRIBE or UNSUBSCRIBE must wait for earlier publishes of its connection, or
@@ -49,9 +65,6 @@ extension ConnectionHandler {
         if packetOrder.hasWaiting { resumeOrderedInput() }
         if connecting.hasWaiters { resumeConnects() }
         if services.subscribing.hasWaiters { resumeSubscriptionChanges() }
-        if !services.largePackets.isEmpty || services.now >= services.largePackets.nextReview {
-            reviewLargePackets()
-        }
         if services.now >= uploads.nextReview { reviewUploads() }
     }
 
@@ -83,18 +96,13 @@ extension ConnectionHandler {
         }
     }
 
-    private func reviewLargePackets() {
-        let resumed = services.largePackets.review(
-            now: services.now,
-            committing: max(
-                client.largeBatchBytes(at: services.now), router.largeStoredBytes),
-            fits: services.mayStartLarge,
-            isBusy: { publisher in
-                guard let session = services.find(publisher) else { return false }
-                return session.pointee.windows.inbound.waitingCount > 0
-                    || router.hasUnroutedPublishes(session.pointee.publisherHash)
-            })
-        if router.reviewCommitting() { services.largePackets.requestReview(now: services.now) }
+    func reviewLargePackets() {
+        let resumed = services.largePackets.review(nodeLoad.large, now: services.now) {
+            services.find($0)?.pointee.pause.isPaused != false
+        }
+        if !services.largePackets.isEmpty {
+            services.reviewLargeRecords(by: services.now + LargeMemory.pollInterval)
+        }
         for waiting in resumed {
             services.withSession(waiting) { session in
                 services.resumeInput(session, from: .largePacket)

@@ -125,7 +125,7 @@ extension ConnectionHandler {
             return true
         }
         let size = header.totalSize
-        return size > Uploads.bytesMin && (size > LargePacketGate.smallBytesMax || !uploads.isEmpty)
+        return size > Uploads.bytesMin && (size >= services.largeBytesMin || !uploads.isEmpty)
             && !admitLargePacket(size: size, received: size, session)
     }
 

@@ -30,6 +30,24 @@ extension Deliverer {
         return download
     }
 
+    /// Makes a download of an entry whose record was attached. Returns false for any other entry.
+    @inline(never)
+    func borrow(_ entry: PushedEntry, _ stored: StoredState, _ session: SessionHandle) -> Bool {
+        guard let record = pushedRecord, entry.flags.qos > 0,
+            Message(record: entry.record, tenant: session.pointee.tenant).payload.count
+                >= WorkerLimits.sharedPayloadMin
+        else { return false }
+        let download = Download(
+            borrowing: record, key: SharedRecords.key(of: entry.record, services.hash),
+            sequence: entry.sequence, session: session.ref)
+        // That starts the reviews.
+        services.output.memory.charge(0, to: session.pointee.tenant)
+        list(download)
+        stored.wait(WaitingPush(entry, nil, download))
+        sendWaiting(stored, session)
+        return true
+    }
+
     private func list(_ download: Download) {
         if !exchange(&download.isListed, with: true) { downloads.append(download) }
     }
@@ -50,7 +68,7 @@ extension Deliverer {
         guard !download.isReading else { return }
         if !services.port.isGapNext(session.pointee.connection) {
             services.port.watchOutput(session.pointee.connection)
-        } else if download.cachedRecord == nil {
+        } else if !download.hasBytes {
             readSlice(of: download, session)
         } else {
             writePiece(of: download, bufferedMax: download.pieceBytes, session)
@@ -87,7 +105,7 @@ extension Deliverer {
                     sequence: download.sequence,
                     kind: kind == .received ? .pubrecReceived : .acknowledged))
         }
-        if !download.isIdle, download.cachedRecord.map({ Download.isCheap($0.block) }) == false {
+        if !download.isIdle, download.cachedRecord.map({ Download.isCheap($0.block) }) != true {
             writePiece(of: download, bufferedMax: WorkerLimits.outputHighWatermark, session)
         }
         endDownload(session)
@@ -101,6 +119,9 @@ extension Deliverer {
         var freed = 0
         for download in downloads.reversed() {
             if let session = services.find(download.session) {
+                download.borrowed?.withBytes {
+                    download.keep(HeldRecord(services.share($0, session.pointee.tenant).block))
+                }
                 let hasRoom = hasSpareMemory(-freed, session.pointee.tenant, shares)
                 freed += review(download, hasRoom: hasRoom, session)
             } else {
@@ -162,19 +183,24 @@ extension Deliverer {
             return
         }
         let name = services.sessionName(session)
-        let mayReadAll =
-            pinnedRecords.contains(download.key)
-            || nodeLoad.shares(services.limits).hasRoom(forResponse: download.size)
-        let part = mayReadAll ? partToRead(of: download, session) : download.nextRead
+        let part = partToRead(of: download, session)
         let query = InboxQuery.slice(
             name, sequence: download.sequence, offset: UInt32(part.lowerBound),
             count: UInt32(part.count))
         download.isReading = true
-        let isSent = services.query(query, about: name) { [self] in sliceRead(download, $0 ?? []) }
+        let isSent = services.query(query, about: name) { [self] response in
+            guard let incoming = services.attachments.responseRecord.take() else {
+                return sliceRead(download, response ?? [])
+            }
+            incoming.whenEnded { [self] in sliceRead(download, $0 == nil ? [] : response ?? [], $0)
+            }
+        }
         if !isSent { sliceRead(download, []) }
     }
 
-    private func sliceRead(_ download: Download, _ response: [UInt8]) {
+    private func sliceRead(
+        _ download: Download, _ response: [UInt8], _ attached: LargeRecord? = nil
+    ) {
         guard let session = services.find(download.session) else { return }
         services.storageReads.end(session)
         let page = RecordsResponse.decode(response)
@@ -185,14 +211,30 @@ extension Deliverer {
             return messageLeftQueue(download, session)
         }
         let tenant = session.pointee.tenant
-        let part = bytes.count == download.size ? partToRead(of: download, session) : bytes.indices
-        let block = bytes[part].withUnsafeBytes {
-            $0.count == download.size ? services.share($0, tenant).block : SharedBlock.copy(of: $0)
+        if let attached, attached.count == download.size {
+            services.output.memory.charge(0, to: tenant)
+            download.borrow(attached)
+        } else if let attached {
+            attached.withBytes { keep($0, of: download, session) }
+        } else {
+            bytes.withUnsafeBytes { keep($0, of: download, session) }
         }
-        services.output.memory.charge(block, to: tenant)
-        download.keep(HeldRecord(block))
         list(download)
         resume(download)
+    }
+
+    /// Copies a slice, or as much of the whole message as has room.
+    private func keep(
+        _ bytes: UnsafeRawBufferPointer, of download: Download, _ session: SessionHandle
+    ) {
+        let tenant = session.pointee.tenant
+        let range = bytes.count == download.size ? partToRead(of: download, session) : bytes.indices
+        let part = UnsafeRawBufferPointer(rebasing: bytes[range])
+        let block =
+            part.count == download.size
+            ? services.share(part, tenant).block : SharedBlock.copy(of: part)
+        services.output.memory.charge(block, to: tenant)
+        download.keep(HeldRecord(block))
     }
 
     func resume(_ download: Download) {

@@ -74,12 +74,37 @@ extension Deliverer {
         receive(message, nil, from: sender)
     }
 
-    /// Handles a push of one entry that the queues of several sessions share. Sessions that can
-    /// send it immediately share one copy of its record.
-    func receiveSharedPush(_ bytes: RawSpan, from sender: WorkerAddress) {
-        guard let (record, messages) = bytes.withUnsafeBytes({ PushedEntries.shared($0) }) else {
+    /// The same for a push whose last entry may have its record attached.
+    func receivePush(_ bytes: RawSpan, attached: LargeRecord, from sender: WorkerAddress) {
+        guard var message = bytes.withUnsafeBytes({ PushedEntries($0) }) else {
             services.metrics[.damagedFrames] &+= 1
             return
+        }
+        let last = message.removeLast(attaching: attached.bytes)
+        receive(message, nil, from: sender)
+        if let last { receive(last, borrowing: attached, from: sender) }
+    }
+
+    private func receive(
+        _ message: PushedEntries, borrowing record: LargeRecord, from sender: WorkerAddress
+    ) {
+        pushedRecord = record
+        receive(message, nil, from: sender)
+        pushedRecord = nil
+    }
+
+    /// Handles a push of one entry that the queues of several sessions share. Sessions that can
+    /// send it immediately share one copy of its record.
+    func receiveSharedPush(
+        _ bytes: RawSpan, attached: LargeRecord? = nil, from sender: WorkerAddress
+    ) {
+        let push = PushedEntries.shared(bytes.borrowedBytes, attached: attached?.bytes)
+        guard let (record, messages) = push else {
+            services.metrics[.damagedFrames] &+= 1
+            return
+        }
+        if let attached, messages.count == 1 {
+            return receive(messages[0], borrowing: attached, from: sender)
         }
         // Smaller records are copied into the output instead of being shared.
         let block: SharedBlock? =
@@ -131,6 +156,7 @@ extension Deliverer {
                 return session.pointee.phase != .closing
             }
             let isLarge = block == nil && entry.record.count >= WorkerLimits.sharedPayloadMin
+            if isLarge, borrow(entry, stored, session) { return session.pointee.phase != .closing }
             let block =
                 isLarge ? services.share(entry.record, session.pointee.tenant).block : block
             defer { if isLarge { block?.release() } }
@@ -198,7 +224,7 @@ extension Deliverer {
                 skipOutdated(entry, stored, session)
                 continue
             }
-            if let download = entry.download, download.cachedRecord == nil {
+            if let download = entry.download, !download.hasBytes {
                 return readSlice(of: download, session)
             }
             var isTaken = false

@@ -6,6 +6,9 @@ import Base
 ///   record:   [ written to the port ][ cached ][ only in the store ]
 ///                                    ^ position
 /// ```
+/// A large record is only borrowed at first, from a pool of `LargeMemory`. A client that takes it
+/// before the next review needs no copy. Otherwise it is copied for the client's tenant.
+///
 /// It arrives whole, and stays while memory is plentiful. Otherwise, if the client does not take it
 /// promptly, the cache is dropped, and the rest is read again whenever the socket has room. Owned
 /// by the connection's `StoredState`.
@@ -35,6 +38,8 @@ final class Download {
     /// 0 until the packet's header has been written.
     private(set) var position = 0
     private var cache: (record: HeldRecord, start: Int)?
+    /// The whole record, while there is no cache.
+    private(set) var borrowed: LargeRecord?
     private var stalledAt = 0
     private var idleReviews = 0
     /// Whether a read or its retry is in progress.
@@ -53,6 +58,14 @@ final class Download {
         cache = (record, 0)
     }
 
+    init(borrowing record: LargeRecord, key: UInt64, sequence: UInt64, session: SessionRef) {
+        self.key = key
+        self.session = session
+        self.sequence = sequence
+        size = record.count
+        borrowed = record
+    }
+
     /// Whether so many readers share a block that each one's part is small.
     static func isCheap(_ block: SharedBlock) -> Bool {
         block.count <= heldBytesMax * readers(of: block)
@@ -65,10 +78,12 @@ final class Download {
     var isIdle: Bool { idleReviews >= Self.idleReviewsMax }
     var isComplete: Bool { position == size }
     var cachedRecord: HeldRecord? { cache?.record }
+    var hasBytes: Bool { cache != nil || borrowed != nil }
 
     /// The next bytes, which are valid until the download changes.
     var cachedBytes: UnsafeRawBufferPointer? {
-        cache.map {
+        if let borrowed { return UnsafeRawBufferPointer(rebasing: borrowed.bytes[position...]) }
+        return cache.map {
             UnsafeRawBufferPointer(rebasing: $0.record.block.bytes[(position - $0.start)...])
         }
     }
@@ -86,13 +101,20 @@ final class Download {
     /// Takes the whole message, or a slice that starts at `position`.
     func keep(_ record: HeldRecord) {
         cache = (record, record.block.count == size ? 0 : position)
+        borrowed = nil
         idleReviews = 0
+    }
+
+    /// Takes the whole message.
+    func borrow(_ record: LargeRecord) {
+        cache = nil
+        borrowed = record
     }
 
     func advance(by count: Int) {
         position += count
         idleReviews = 0
-        if cachedBytes?.isEmpty == true { cache = nil }
+        if cachedBytes?.isEmpty == true { cancel() }
     }
 
     /// Counts a review at which the client took nothing, and drops the cache if it is slow. A whole
@@ -109,5 +131,8 @@ final class Download {
         return freed
     }
 
-    func cancel() { cache = nil }
+    func cancel() {
+        cache = nil
+        borrowed = nil
+    }
 }

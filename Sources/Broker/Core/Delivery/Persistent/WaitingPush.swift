@@ -26,15 +26,15 @@ struct WaitingPush {
     }
 
     /// Calls `body` with a view that is valid during the call.
-    func withView(_ body: (PushedEntry, SharedBlock) -> Void) {
-        let record = record ?? download?.cachedRecord
-        guard let block = record?.block else { return }
+    func withView(_ body: (PushedEntry, SharedBlock?) -> Void) {
+        let (record, borrowed) = (record ?? download?.cachedRecord, download?.borrowed)
+        guard let bytes = record?.block.bytes ?? borrowed?.bytes else { return }
         subscriptionIDs.withUnsafeBufferPointer {
             body(
                 PushedEntry(
-                    sequence: sequence, record: block.bytes, subscriptionIDs: $0, flags: flags),
-                block)
+                    sequence: sequence, record: bytes, subscriptionIDs: $0, flags: flags),
+                record?.block)
         }
-        withExtendedLifetime(record) {}
+        withExtendedLifetime((record, borrowed)) {}
     }
 }

@@ -105,6 +105,8 @@ extension Deliverer {
             var match = ByteWriter(capacity: 64)
             RetainQuery.writeMatch(
                 tenant: name.tenant, filter: check.topic, messagesMax: 1, into: &match)
+            // The header is enough, so the record is not fetched.
+            RetainQuery.allowAttachment(&match)
             let key = RetainKeys.routingKey(tenant: name.tenant, topic: check.topic)
             return services.sendQuery(.retain, key, match.array, then: handle)
         case .replacedCopy: query = .droppedRetained(name)
@@ -138,9 +140,7 @@ extension Deliverer {
             }
             // The queue may lack a replacement with QoS 0, and the client would get no value.
             let isQueueable = result.withUnsafeBytes {
-                let record = UnsafeRawBufferPointer(rebasing: $0[item.record.range])
-                return Message.isRecord(RawSpan(_unsafeBytes: record))
-                    && Message(record: record, tenant: TenantSlot(0)).qos != .atMostOnce
+                MessageRecord.isAboveQoS0(UnsafeRawBufferPointer(rebasing: $0[item.record.range]))
             }
             return item.version > version && isQueueable ? .pending : .send
         case .replacedCopy:

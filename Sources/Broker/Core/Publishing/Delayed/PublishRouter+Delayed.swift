@@ -54,7 +54,7 @@ extension PublishRouter {
                         session.pointee.windows.isStored
                     else { return store(command, tenant, origin) }
                     putIntoOutbox(
-                        command.outboxEntry, packet,
+                        command.outboxEntry, nil, packet,
                         MessageFingerprint(topic: whole, payload: $0.payload), serial: serial,
                         session)
                 }
@@ -135,6 +135,7 @@ extension PublishRouter {
             switch accessChecker.applyErrorPolicy(to: verdict, tenant) {
             case .allowed where isOldest:
                 outboxQueues.postponed.finish(task.source, of: message.publisherHash)
+                services.chargeIfLarge(&message)
                 publish(&message, .outbox(task))
             case .allowed, .failed: postpone(message, stored, task)
             case .denied(let cause):

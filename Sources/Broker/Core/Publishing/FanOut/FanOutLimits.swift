@@ -19,9 +19,9 @@ package struct FanOutLimits: Sendable {
     package var storedWindow = 512
     /// The maximum total size of the messages that wait for slices, and of their route plans.
     package var storedBytesMax = 256 << 20
-    /// A message whose insert commands exceed this total size is proposed in steps of half of it,
-    /// because each command is copied several times until it is applied.
-    package var storedCopyBytesMax = LargePacketGate.inProgressBytesMax
+    /// A message whose insert commands exceed this total size is proposed in steps of half of it.
+    /// Small messages wait behind such a command in its range, and should not do so in all ranges.
+    package var storedCopyBytesMax = 16 << 20
     package var deduplication = DeduplicationLimits()
 
     package init() {}

@@ -119,7 +119,7 @@ extension PublishRouter {
             tenant: services.tenants.nameBytes(of: message.tenant))
         let mayNeedSlices =
             plan.stored.count > fanOuts.stored.queueAbove
-            || message.payload.count > LargePacketGate.smallBytesMax
+            || message.payload.count >= services.largeBytesMin
         if mayNeedSlices, queuesStored(&message, plan, receivers, &progress) { return .queued }
         storeNext(.max, of: &receivers, &message, &progress)
         return .stored
@@ -265,8 +265,9 @@ extension PublishRouter {
         if source != nil || message.series != 0 {
             return sendPrefixed(&message, source, tokens, to: address, &progress)
         }
+        let isAttached = services.attachIfLarge(&message, to: address)
         sendDelivery(tokens, to: address, flags: [], count: 1, &progress) {
-            message.appendRecord(into: &$0)
+            if !isAttached { message.appendRecord(into: &$0) }
         }
     }
 
@@ -278,10 +279,11 @@ extension PublishRouter {
     ) {
         var flags: DeliveryFlags = source == nil ? [] : .hasSource
         if message.series != 0 { flags.insert(.hasSeries) }
+        let isAttached = services.attachIfLarge(&message, to: address)
         sendDelivery(tokens, to: address, flags: flags, count: 1, &progress) {
             source?.encode(into: &$0)
             if flags.contains(.hasSeries) { $0.append(bigEndian: message.series) }
-            message.appendRecord(into: &$0)
+            if !isAttached { message.appendRecord(into: &$0) }
         }
     }
 
@@ -346,7 +348,9 @@ extension PublishRouter {
         return nil
     }
 
-    func receiveDelivery(_ body: RawSpan, from sender: WorkerAddress) {
+    /// `attached` is the record, if the frame ends without it.
+    func receiveDelivery(_ body: RawSpan, attached: SharedBlock? = nil, from sender: WorkerAddress)
+    {
         var reader = ByteReader(body)
         do throws(ByteShortage) {
             let flags = DeliveryFlags(rawValue: try reader.readUInt8(body))
@@ -357,7 +361,7 @@ extension PublishRouter {
                 let token = body.unsafeLoadUnaligned(
                     fromByteOffset: Int(tokens.offset), as: UInt64.self)
                 try receiveSharedDelivery(
-                    body, &reader, UInt64(bigEndian: token),
+                    body, &reader, UInt64(bigEndian: token), attached,
                     isAwaited: flags.contains(.acknowledge), from: sender)
                 return
             }
@@ -370,15 +374,16 @@ extension PublishRouter {
                 return
             }
             var series: UInt16 = 0
-            if !flags.contains(.batch) {
-                if flags.contains(.hasSeries) { series = try reader.readUInt16(body) }
-                try checkRecord(body.extracting(reader.offset..<reader.end), from: sender)
+            if !flags.contains(.batch), flags.contains(.hasSeries) {
+                series = try reader.readUInt16(body)
             }
-            body.withUnsafeBytes { bytes in
-                let rest = UnsafeRawBufferPointer(rebasing: bytes[reader.offset...])
-                withTokens(bytes, tokens, count) {
-                    receive(rest, flags, series: series, $0, from: sender)
-                }
+            let bytes = body.borrowedBytes
+            let rest = attached?.bytes ?? UnsafeRawBufferPointer(rebasing: bytes[reader.offset...])
+            if !flags.contains(.batch) {
+                try checkRecord(RawSpan(_unsafeBytes: rest), from: sender)
+            }
+            withTokens(bytes, tokens, count) {
+                receive(rest, attached, flags, series: series, $0, from: sender)
             }
         } catch {
             services.metrics[.damagedFrames] &+= 1
@@ -391,8 +396,8 @@ extension PublishRouter {
     }
 
     private func receive(
-        _ rest: UnsafeRawBufferPointer, _ flags: DeliveryFlags, series: UInt16,
-        _ tokens: UnsafeBufferPointer<UInt64>, from sender: WorkerAddress
+        _ rest: UnsafeRawBufferPointer, _ block: SharedBlock?, _ flags: DeliveryFlags,
+        series: UInt16, _ tokens: UnsafeBufferPointer<UInt64>, from sender: WorkerAddress
     ) {
         let isAwaited = flags.contains(.acknowledge)
         if flags.contains(.batch) {
@@ -408,7 +413,7 @@ extension PublishRouter {
         }
         var verdict = FanOutVerdict.now
         if let tenant = tenant(ofTokens: tokens) {
-            var message = Message(record: rest, tenant: tenant)
+            var message = Message(record: rest, tenant: tenant, block: block)
             message.series = series
             verdict = deliverLocal(&message, tokens)
         }

@@ -8,17 +8,19 @@ import Policy
 /// Hands a message to the persistent sessions of its plan, at once or in slices, and to its shared
 /// groups in slices. See `StoredFanOuts`.
 extension PublishRouter {
-    var largeStoredBytes: Int { fanOuts.stored.largeBytes }
-
     func hasStoredFanOuts(queuedBy moment: Instant) -> Bool {
         fanOuts.stored.hasMessages(queuedBy: moment)
     }
 
-    /// Returns false if no large message was being committed.
-    func reviewCommitting() -> Bool {
-        guard fanOuts.stored.hasCommitting else { return false }
+    /// Continues the large messages whose last step has been committed.
+    func reviewCommitting() {
         fanOuts.stored.reviewCommitting(client, now: services.now)
-        return true
+        awaitCommitting()
+    }
+
+    private func awaitCommitting() {
+        guard fanOuts.stored.hasCommitting else { return }
+        services.reviewLargeRecords(by: services.now + LargeMemory.pollInterval)
     }
 
     /// Proposes the inserts for the next receivers, at most `most`. Returns their number.
@@ -68,6 +70,7 @@ extension PublishRouter {
                 tenant: services.tenants.name(of: message.tenant),
                 source: progress.origin.outboxSource,
                 expiry: message.remainingSeconds(services.messageTime), terms: terms)
+            inserts.refer(to: services.largeRecord(of: &message))
             inserts.add(receiver, DeliveryOptions(qos: 1), message, by: client)
             inserts.forEach {
                 propose($0, message.tenant, &progress, returning: nil, round: nil)
@@ -180,9 +183,7 @@ extension PublishRouter {
                 receiversLeft -= max(slice.count, 1)
                 guard queue.first != nil else { continue }
                 fanOuts.stored.wait(queue, for: slice.ranges, now: services.now)
-                if fanOuts.stored.hasCommitting {
-                    services.largePackets.requestReview(now: services.now)
-                }
+                awaitCommitting()
             }
         }
         return true

@@ -8,6 +8,8 @@ import Policy
 final class StoredFanOut {
     /// Retained until the last slice.
     let record: SharedBlock
+    /// Keeps a large record in its pool until then, even if clients hold it too.
+    fileprivate var charge: LargeRecord?
     let orderKey: UInt64
     /// Retained until the last slice. `receivers` points into it.
     let plan: RoutePlan
@@ -40,6 +42,7 @@ final class StoredFanOut {
         self.isLarge = isLarge
         record = message.record()
         record.retain()
+        charge = record.isPooled ? LargeRecord(sharing: record) : nil
         orderKey = message.orderKey
         self.plan = plan
         self.receivers = receivers
@@ -90,6 +93,8 @@ struct StoredFanOuts {
         var topicHash: UInt64
     }
 
+    private static var stepTimeMax: Duration { .seconds(2) }
+
     var windows: TenantWindows<Waiter>
     private let limits: FanOutLimits
     private var queues: [Key: Queue] = [:]
@@ -98,8 +103,6 @@ struct StoredFanOuts {
     private var byteCount = 0
     /// The queues that wait for the ranges of their last step.
     private var committing: [(queue: Queue, ranges: [RangeID], since: Instant)] = []
-    /// The size of the queued messages that are large.
-    private(set) var largeBytes = 0
     /// A message with more stored routes may have to be queued. It is 0 while any message is.
     private(set) var queueAbove: Int
     /// The number of queued fan-outs to groups.
@@ -147,13 +150,13 @@ struct StoredFanOuts {
     }
 
     /// Continues the queues whose last step is done. A range that does not respond holds up the
-    /// others for at most `LargePacketGate.inProgressTimeMax`.
+    /// others for at most `stepTimeMax`.
     mutating func reviewCommitting(_ client: RangeClient, now: Instant) {
         for step in exchange(&committing, with: []) {
             let isPending = step.ranges.contains {
                 client.hasPendingCommand(in: $0, proposedBy: step.since)
             }
-            if isPending, now < step.since + LargePacketGate.inProgressTimeMax {
+            if isPending, now < step.since + Self.stepTimeMax {
                 committing.append(step)
             } else {
                 wait(step.queue, for: [], now: now)
@@ -224,7 +227,6 @@ struct StoredFanOuts {
         message.place = retained.add(retainedTopic, to: key.topicHash)
         publishers.add(message.orderKey, to: key.topicHash)
         byteCount += message.byteCount
-        if message.isLarge { largeBytes += message.record.count }
         if message.nextGroup != nil { groupFanOuts += 1 }
         queueAbove = 0
         return queue
@@ -234,7 +236,6 @@ struct StoredFanOuts {
     mutating func removeFirst(of queue: Queue, now: Instant) {
         let message = queue.messages.removeFirst()
         byteCount -= message.byteCount
-        if message.isLarge { largeBytes -= message.record.count }
         if message.nextGroup != nil { groupFanOuts -= 1 }
         publishers.remove(message.orderKey)
         if let place = message.place {
@@ -242,6 +243,7 @@ struct StoredFanOuts {
             resumeBlocked(by: queue, now: now)
         }
         message.record.release()
+        message.charge = nil
         if queue.messages.isEmpty { queues[queue.key] = nil }
         if queues.isEmpty { queueAbove = min(limits.storedSlice, WorkerLimits.storedAtOnceMax) }
     }
@@ -264,7 +266,6 @@ struct StoredFanOuts {
         findings.expectNone(queues.count, "queues of stored fan-outs")
         findings.expectNone(retained.topicCount, "retained topics of stored fan-outs")
         findings.expectNone(groupFanOuts, "fan-outs to groups")
-        findings.expectNone(largeBytes, "bytes of large stored fan-outs")
         windows.findLeftovers(of: "inserts", &findings)
     }
 }

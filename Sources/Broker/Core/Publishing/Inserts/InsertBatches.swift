@@ -96,6 +96,9 @@ final class InsertBatches {
         /// A large record is not copied into `encoder`; see `write`.
         fileprivate var omitted = (offset: 0, count: 0)
 
+        /// Set if the omitted record is large. The command then refers to it.
+        fileprivate(set) var largeRecord: LargeRecord?
+
         var byteCount: Int { encoder.bytes.count + omitted.count }
 
         /// Appends the finished command. `writeRecord` is called if the record was omitted.
@@ -103,10 +106,14 @@ final class InsertBatches {
         func write(into writer: inout ByteWriter, _ writeRecord: (inout ByteWriter) -> Void) {
             guard omitted.count > 0 else { return writer.append(encoder.bytes) }
             writer.reserve(byteCount)
-            writer.append(UnsafeRawBufferPointer(rebasing: encoder.bytes[..<omitted.offset]))
+            writer.append(head)
             writeRecord(&writer)
-            writer.append(UnsafeRawBufferPointer(rebasing: encoder.bytes[omitted.offset...]))
+            writer.append(tail)
         }
+
+        /// The bytes before and after an omitted record.
+        var head: UnsafeRawBufferPointer { .init(rebasing: encoder.bytes[..<omitted.offset]) }
+        var tail: UnsafeRawBufferPointer { .init(rebasing: encoder.bytes[omitted.offset...]) }
 
         /// The command's share of its tenant's window, in queue entries. The further messages of a
         /// batch count less: they take a fraction of the work, and no socket write of their own.
@@ -132,6 +139,7 @@ final class InsertBatches {
     private var expiry: UInt32?
     private var terms: InsertTerms?
     private var omitsRecord = false
+    private var largeRecord: LargeRecord?
     /// The batches of the current message, followed by spare ones kept for reuse.
     private var batches: [Batch] = []
     private var openCount = 0
@@ -148,6 +156,14 @@ final class InsertBatches {
         self.expiry = expiry
         openCount = 0
         if batches.count > WorkerLimits.keptBatchesMax { batches = [] }
+    }
+
+    /// Follows `begin`. The commands refer to the record, if there is one, instead of copying it.
+    @inline(__always)
+    func refer(to record: LargeRecord?) {
+        guard let record, following == nil else { return }
+        largeRecord = record
+        omitsRecord = true
     }
 
     /// Adds a receiver to its range's command. Receivers whose range is not known yet share one
@@ -190,6 +206,8 @@ final class InsertBatches {
                 batch.encoder = InsertEncoder(tenant: tenant)
             }
         }
+        guard omitsRecord, largeRecord.take() != nil else { return }
+        for batch in batches { batch.largeRecord = nil }
     }
 
     private func open(
@@ -218,6 +236,7 @@ final class InsertBatches {
         if omitsRecord {
             let count = message.appendedSize
             batch.omitted = (batch.encoder.omitRecord(count: count), count)
+            batch.largeRecord = largeRecord
         }
         return batch
     }

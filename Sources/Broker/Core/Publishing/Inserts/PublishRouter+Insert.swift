@@ -55,6 +55,9 @@ extension PublishRouter {
             tenant: services.tenants.name(of: message.tenant), source: source,
             expiry: message.remainingSeconds(services.messageTime), terms: terms,
             omitsRecord: isLogged && message.payload.count >= WorkerLimits.keptBatchBytesMax)
+        if message.payload.count >= WorkerLimits.sharedPayloadMin, isLogged {
+            inserts.refer(to: services.largeRecord(of: &message))
+        }
         // Use a pointer, to avoid copying the tenant's many settings.
         let tenant = services.tenants[message.tenant]
         for receiver in receivers {

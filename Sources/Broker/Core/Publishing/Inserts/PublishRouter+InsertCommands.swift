@@ -17,7 +17,12 @@ extension PublishRouter {
         let deadline = isPublish ? services.publishDeadline() : .zero
         let isAccepted = services.submit(.insert(task)) { token in
             InboxKeys.withRoutingKey(batch.bucket) { key in
-                client.propose(
+                if let record = batch.largeRecord {
+                    return client.propose(
+                        .inbox, key: key, token: token, now: services.now, record: record,
+                        head: { $0.append(batch.head) }, tail: { $0.append(batch.tail) })
+                }
+                return client.propose(
                     .inbox, key: key, token: token, now: services.now, by: deadline,
                     mayExceedLimits: mayExceedLimits
                 ) { batch.write(into: &$0, writeRecord) }

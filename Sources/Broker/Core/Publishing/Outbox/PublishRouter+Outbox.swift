@@ -133,6 +133,7 @@ extension PublishRouter {
                     services.tenants[tenant].pointee.settings.stamps, user: will.user
                 ) { publish(&$0, .outbox(task)) }
             }
+            services.chargeIfLarge(&message)
             publish(&message, .outbox(task))
         }
     }

@@ -7,8 +7,19 @@ import MQTT
 extension PublishRouter {
     /// Puts a persistent session's QoS 2 publish in its outbox. PUBREC waits for the outcome.
     func putIntoOutbox(
-        _ record: [UInt8], _ packet: PublishPacket, _ fingerprint: MessageFingerprint,
-        serial: UInt32, _ session: SessionHandle
+        _ message: inout Message, _ packet: PublishPacket, serial: UInt32, _ session: SessionHandle
+    ) {
+        let large = services.largeRecord(of: &message)
+        putIntoOutbox(
+            large == nil ? Array(message.record().bytes) : [], large, packet,
+            MessageFingerprint(topic: message.topic, payload: message.payload), serial: serial,
+            session)
+    }
+
+    /// The entry is `large` if that is set, and else `record`.
+    func putIntoOutbox(
+        _ record: [UInt8], _ large: LargeRecord?, _ packet: PublishPacket,
+        _ fingerprint: MessageFingerprint, serial: UInt32, _ session: SessionHandle
     ) {
         if nodeLoad.isDiskFull {
             return finishPublish(serial, .refused(.quotaExceeded), session)
@@ -23,12 +34,21 @@ extension PublishRouter {
             items: [
                 OutboxPutCommand.Item(
                     clientID: name.clientID, ownerEpoch: session.pointee.ownerEpoch,
-                    packetID: packet.packetID, record: record,
-                    fingerprint: fingerprint)
+                    packetID: packet.packetID, record: record, fingerprint: fingerprint)
             ], options: options)
-        let accepted = services.propose(
-            .inbox, InboxKeys.routingKey(name), .outboxPut(session.ref, serial: serial)
-        ) { InboxCommand.outboxPut(command).encode(into: &$0) }
+        let key = InboxKeys.routingKey(name)
+        let operation = Operation.outboxPut(session.ref, serial: serial)
+        let accepted =
+            if let large {
+                services.propose(
+                    .inbox, key, operation, record: large,
+                    head: { command.encodeHead(recordBytes: large.count, into: &$0) },
+                    tail: command.encodeOptions)
+            } else {
+                services.propose(.inbox, key, operation) {
+                    InboxCommand.outboxPut(command).encode(into: &$0)
+                }
+            }
         if !accepted { finishPublish(serial, .refused(.implementationSpecificError), session) }
     }
 

@@ -128,6 +128,13 @@ struct Message: ~Copyable {
         return block
     }
 
+    /// Does the work of `record()` in memory of `recordSize` bytes that the caller has charged.
+    mutating func encode(into record: LargeRecord) {
+        writeRecord(to: record.block.mutableBytes.baseAddress.unsafelyUnwrapped)
+        record.block.retain()
+        exchange(&encoded, with: record.block)?.release()
+    }
+
     /// The number of bytes that `appendRecord` appends.
     var appendedSize: Int { encoded?.count ?? encoding.size }
 

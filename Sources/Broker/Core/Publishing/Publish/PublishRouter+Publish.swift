@@ -103,14 +103,12 @@ extension PublishRouter {
         _ message: inout Message, _ packet: PublishPacket, _ origin: PublishOrigin,
         _ session: SessionHandle
     ) {
+        services.chargeIfLarge(&message)
         // The outbox lets another node finish the fan-out exactly once, if this one fails.
         if case .session(_, let serial) = origin, packet.qos == .exactlyOnce,
             session.pointee.windows.isStored
         {
-            putIntoOutbox(
-                Array(message.record().bytes), packet,
-                MessageFingerprint(topic: message.topic, payload: message.payload), serial: serial,
-                session)
+            putIntoOutbox(&message, packet, serial: serial, session)
         } else if run.isOpen, !lines.contains(message.publisherHash) {
             // No earlier publish waits, so the plan can be kept for the packets that follow.
             routeRun(&message, origin)

@@ -42,6 +42,7 @@ extension PublishRouter {
         {
             will = WillCondition(statusOf: message.publisherHash, at: message.publishedAt)
         }
+        let isLarge = message.payload.count >= services.largeBytesMin
         if message.payload.isEmpty {
             command.clear(tenant: tenant, topic: topic, source: source, will: will)
         } else {
@@ -65,12 +66,24 @@ extension PublishRouter {
                 topicsMax: task.exhausted == .totalRetainTopics || task.isOnFullDisk ? 0 : .max,
                 bytesMax: task.exhausted == .totalRetainMessageSpaceBytes ? 0 : .max,
                 source: source, will: will,
-                isCopy: task.isCopy && sendBuffer.versions.active.marksCopiedRetained)
+                isCopy: task.isCopy && sendBuffer.versions.active.marksCopiedRetained,
+                omitsRecord: isLarge)
         }
         let key = RetainKeys.routingKey(tenant: tenant, topic: topic)
-        let accepted = services.propose(.retain, key, .retain(task)) {
-            $0.append(command.writer.bytes)
-        }
+        propose(task, key, isLarge: isLarge) { $0.append(command.writer.bytes) }
+    }
+
+    /// A large record follows what `write` appends.
+    @inline(__always)
+    private func propose(
+        _ task: RetainTask, _ key: [UInt8], isLarge: Bool, _ write: (inout ByteWriter) -> Void
+    ) {
+        let accepted =
+            isLarge
+            ? services.propose(
+                .retain, key, .retain(task), record: LargeRecord(sharing: task.record), head: write,
+                tail: { _ in })
+            : services.propose(.retain, key, .retain(task), write)
         if !accepted {
             task.releaseQuota(&services.tenants)
             retainRefused(task, .storeError)

@@ -26,7 +26,6 @@ extension PublishRouter {
     }
 
     private func route(_ message: inout Message, _ origin: PublishOrigin, by known: RouteLookup) {
-        recordRouted(&message)
         if case .hit(let plan) = known { return fanOut(&message, plan, origin) }
         route(&message, origin, after: searchRoutes(&message, known))
     }
@@ -60,7 +59,6 @@ extension PublishRouter {
     @inline(never)
     func searchRoutes(_ message: inout Message) -> RouteSearch {
         if services.clock.readTime >= routeLease.checkAt, lacksLease(&message) { return .unleased }
-        recordRouted(&message)
         return searchRoutes(&message, routing.lookup(message))
     }
 
@@ -81,13 +79,6 @@ extension PublishRouter {
             return routing.openQuery(message, services.tenants, client).map {
                 .queried($0)
             } ?? .exhausted
-        }
-    }
-
-    @inline(__always)
-    private func recordRouted(_ message: inout Message) {
-        if message.payload.count > LargePacketGate.smallBytesMax {
-            services.largePackets.recordRouted(size: message.payload.count, now: services.now)
         }
     }
 

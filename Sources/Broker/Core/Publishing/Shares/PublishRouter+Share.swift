@@ -305,6 +305,11 @@ extension PublishRouter {
                 group: SessionName(
                     tenant: services.tenants.name(of: message.tenant), clientID: groupID),
                 record: message.record()) : nil
+        let isAttached = services.attachIfLarge(&message, to: member.address)
+        // A slow member delays the acknowledgement, until which the record is kept.
+        if isAttached, mayReturn {
+            services.output.memory.charge(message.record(), to: message.tenant)
+        }
         withUnsafePointer(to: member.token) { token in
             sendDelivery(
                 UnsafeBufferPointer(start: token, count: 1), to: member.address,
@@ -313,7 +318,7 @@ extension PublishRouter {
             ) { writer in
                 writer.append(isOrdered ? 1 : 0)
                 writer.append(lengthPrefixed16: groupID)
-                message.appendRecord(into: &writer)
+                if !isAttached { message.appendRecord(into: &writer) }
             }
         }
     }
@@ -321,16 +326,16 @@ extension PublishRouter {
     /// Handles another worker's delivery to a local member. If the member cannot take the message,
     /// the message is returned.
     func receiveSharedDelivery(
-        _ body: RawSpan, _ reader: inout ByteReader, _ token: UInt64, isAwaited: Bool,
-        from sender: WorkerAddress
+        _ body: RawSpan, _ reader: inout ByteReader, _ token: UInt64, _ attached: SharedBlock?,
+        isAwaited: Bool, from sender: WorkerAddress
     ) throws(ByteShortage) {
         let isOrdered = try reader.readUInt8(body) != 0
         let nameSize = Int(try reader.readUInt16(body))
         let name = try reader.take(nameSize)
-        try checkRecord(body.extracting(reader.offset..<reader.end), from: sender)
+        let record = attached?.bytes ?? body.extracting(reader.offset..<reader.end).borrowedBytes
+        try checkRecord(RawSpan(_unsafeBytes: record), from: sender)
         body.withUnsafeBytes { bytes in
-            let record = UnsafeRawBufferPointer(rebasing: bytes[reader.offset...])
-            var message = Message(record: record, tenant: TenantSlot(0))
+            var message = Message(record: record, tenant: TenantSlot(0), block: attached)
             let isDelivered = services.callUp {
                 $0.deliverToMember(&message, FilterToken(token), mayQueue: true)
             }

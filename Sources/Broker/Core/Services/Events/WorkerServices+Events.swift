@@ -305,7 +305,7 @@ extension WorkerServices {
         OutputWriter.markFull(session)
         let bytes = output.unsentCount(session)
         let excess = bytes - WorkerLimits.outputHighWatermark
-        if excess > LargePacketGate.smallBytesMax {
+        if excess > largeBytesMin {
             coldState(session).outputAllowance = UInt32(clamping: 2 * excess)
         }
         let unconfirmed = session.pointee.windows.outbound.inFlight

@@ -1,159 +1,83 @@
 import Base
 
-/// Bounds the large packets that are between their last byte and their acknowledgement. Each is
-/// copied a few times meanwhile.
+/// Lets a complete large packet pass once the pool `uploads` of `LargeMemory` has room for it.
 ///
 /// ```
-///   complete -> waiting -> cleared -> in progress -> released
+///   read, charged to `Uploads` -> waiting -> cleared -> a record in the pool -> stored, delivered
 /// ```
-/// A connection is not read while its packet waits, and `Uploads` still has that packet. Owned by
-/// one worker. Invariant: when no packet is in progress, only `LargeMessagePace` delays the next.
-///
-/// A packet that fits may pass one of another tenant that does not. Once as many bytes have passed
-/// a packet as it has itself, all wait for it.
+/// A packet enters the pool only when it is complete, so a sender that stalls holds none of it. A
+/// connection is not read while its packet waits, and `Uploads` still has that packet. Owned by one
+/// worker. Tenants take turns.
 struct LargePacketGate {
-    /// Whether a packet may start behind the bytes that are ahead of it.
-    typealias Fits = (_ size: Int, _ ahead: Int) -> Bool
-
-    /// Packets up to this size pass freely.
-    static var smallBytesMax: Int { 256 << 10 }
-    /// The maximum bytes in progress on one worker. This is well below the amount that ranges and
-    /// links queue before they reject messages.
-    static let inProgressBytesMax = 16 << 20
-    /// The packets in progress on a node take at most this fraction of `limits.memory`, because
-    /// each has several copies.
-    private static var memoryDivisor: Int { 64 }
-    /// The longest time that a packet counts as in progress. A publish that takes longer is waiting
-    /// for a subscriber, and must not hold up other publishers.
-    static let inProgressTimeMax = Duration.seconds(2)
-    /// How often the packets in progress are checked.
-    static let pollInterval = Duration.milliseconds(10)
-
-    /// The number of copies of one message that can go to the same worker, for its sessions, ranges
-    /// and groups.
-    static var copiesPerWorker: Int { 4 }
-
     private var waiting = TenantRotation<SessionRef>()
-    private var packets: [SessionRef: (size: Int, passedBytes: Int, isCleared: Bool)] = [:]
-    private var inProgress: [(session: SessionRef, size: Int, until: Instant)] = []
-    /// The total size of the packets in `inProgress` and of those that are cleared.
-    private var inProgressBytes = 0
-    /// The bytes of large messages that the ranges were committing at the last review. They delay
-    /// further packets also after `inProgressTimeMax`, because the node itself is then behind.
-    private var committingBytes = 0
-    /// The size of the largest recently routed message, and the instant until which it counts
-    /// towards `mailAllowance`.
-    private var routed = (size: 0, until: Instant.zero)
-    /// When `review` is next needed.
-    private(set) var nextReview = Instant.distantFuture
+    private var sizes: [SessionRef: Int] = [:]
+    /// When the packet that is next became so. The loop that has waited longest goes first.
+    private var waitingSince = Instant.zero
+    /// The packets whose connections are about to be read again.
+    private var cleared: [(session: SessionRef, admission: LargeMemory.Admission)] = []
+    /// That of the packet that is being handled, until it has its record.
+    private var current: LargeMemory.Admission?
 
-    var isEmpty: Bool { waiting.isEmpty && inProgress.isEmpty }
+    var isEmpty: Bool { waiting.isEmpty && cleared.isEmpty }
 
-    /// The bytes that each of a node's workers may have in progress.
-    static func bytesMax(_ limits: NodeLimits, workers: Int) -> Int {
-        guard limits.memory > 0 else { return inProgressBytesMax }
-        return min(limits.memory / memoryDivisor / workers, inProgressBytesMax)
-    }
-
-    /// Returns true if a complete packet may be handled. Otherwise its connection must pause until
-    /// `review` returns it.
-    mutating func admit(_ session: SessionHandle, size: Int, now: Instant, fits: Fits) -> Bool {
-        requestReview(now: now)
-        guard packets[session.ref]?.isCleared ?? (waiting.isEmpty && takeTurn(size, fits)) else {
-            if packets.updateValue((size, 0, false), forKey: session.ref) == nil {
-                waiting.append(session.ref, for: session.pointee.tenant)
-            }
-            return false
-        }
-        packets[session.ref] = nil
-        inProgress.append((session.ref, size, now + Self.inProgressTimeMax))
-        return true
-    }
-
-    mutating func requestReview(now: Instant) {
-        nextReview = min(nextReview, now + Self.pollInterval)
-    }
-
-    /// Releases finished packets, and returns the connections whose packets fit now.
-    mutating func review(
-        now: Instant, committing: @autoclosure () -> Int, fits: Fits, isBusy: (SessionRef) -> Bool
-    ) -> [SessionRef] {
-        guard releaseFinished(now, isBusy) || now >= nextReview else { return [] }
-        committingBytes = committing()
-        var cleared: [SessionRef] = []
-        var line = exchange(&waiting, with: TenantRotation())
-        while let session = takeNext(from: &line, fits) {
-            packets[session]?.isCleared = true
-            cleared.append(session)
-        }
-        waiting = line
-        nextReview = isEmpty ? .distantFuture : now + Self.pollInterval
-        return cleared
-    }
-
-    private mutating func takeNext(from line: inout TenantRotation<SessionRef>, _ fits: Fits)
-        -> SessionRef?
+    /// Returns true if the packet may be handled. Otherwise its connection must pause until
+    /// `review` returns it. `review` must follow in both cases.
+    mutating func admit(_ session: SessionHandle, size: Int, _ memory: LargeMemory, now: Instant)
+        -> Bool
     {
-        let oldest = line.oldestElements
-        let overdue = oldest.first { packets[$0].map { $0.passedBytes >= $0.size } == true }
-        let next = line.nextElement { session in
-            guard let packet = packets[session] else { return true }
-            return (overdue ?? session) == session && takeTurn(packet.size, fits)
+        current = nil
+        if let index = cleared.firstIndex(where: { $0.session == session.ref }) {
+            current = cleared.remove(at: index).admission
+        } else if waiting.isEmpty {
+            waitingSince = now
+            current = memory.reserve(size, in: .uploads, waitingSince: now, now: now)
         }
-        guard let next, let size = packets[next]?.size else { return next }
-        // The tenants before it in the rotation were passed over.
-        for passed in oldest.prefix(while: { $0 != next }) where overdue == nil {
-            packets[passed]?.passedBytes += size
+        if current == nil, sizes.updateValue(size, forKey: session.ref) == nil {
+            waiting.append(session.ref, for: session.pointee.tenant)
         }
-        return next
+        return current != nil
     }
 
-    /// Records that a large message is being sent to its receivers.
-    mutating func recordRouted(size: Int, now: Instant) {
-        guard size >= routed.size || now >= routed.until else { return }
-        routed = (size, now + Self.inProgressTimeMax)
-    }
+    /// The record of the packet that is being handled has been charged.
+    mutating func finishCurrent() { current = nil }
 
-    /// Extra bytes allowed in the mail to another worker, so that the copies of one large message
-    /// do not make that worker look overloaded.
-    func mailAllowance(now: Instant) -> Int {
-        now < routed.until ? Self.copiesPerWorker * routed.size : 0
+    /// Returns the connections whose packets fit now. One that is still paused for another reason
+    /// loses its place, because its client could keep it for any time.
+    mutating func review(_ memory: LargeMemory, now: Instant, isPaused: (SessionRef) -> Bool)
+        -> [SessionRef]
+    {
+        current = nil
+        cleared.removeAll { isPaused($0.session) }
+        waiting.dropOldest { [sizes] in sizes[$0] == nil }
+        var resumed: [SessionRef] = []
+        while let next = waiting.oldestElements.first {
+            if let size = sizes[next] {
+                guard
+                    let admission = memory.reserve(
+                        size, in: .uploads, waitingSince: waitingSince, now: now)
+                else { break }
+                sizes[next] = nil
+                cleared.append((next, admission))
+                resumed.append(next)
+                waitingSince = now
+            }
+            _ = waiting.next()
+        }
+        return resumed
     }
 
     /// Drops the packet of a connection that has closed.
+    @inline(__always)
     mutating func remove(_ session: SessionRef) {
-        guard !packets.isEmpty, let packet = packets.removeValue(forKey: session) else { return }
-        if packet.isCleared { inProgressBytes -= packet.size }
-    }
-
-    private mutating func releaseFinished(_ now: Instant, _ isBusy: (SessionRef) -> Bool) -> Bool {
-        var released = 0
-        inProgress.removeAll { entry in
-            guard now >= entry.until || !isBusy(entry.session) else { return false }
-            released += entry.size
-            return true
-        }
-        inProgressBytes -= released
-        return released > 0
-    }
-
-    private mutating func takeTurn(_ size: Int, _ fits: Fits) -> Bool {
-        guard fits(size, max(inProgressBytes, committingBytes)) else { return false }
-        inProgressBytes += size
-        return true
+        guard !isEmpty else { return }
+        sizes[session] = nil
+        cleared.removeAll { $0.session == session }
     }
 
     /// For `Worker.checkInvariants`. It may include connections that have closed.
     var pausedConnections: [SessionRef] { waiting.all }
 
-    func checkInvariants(_ findings: inout Findings) {
-        let cleared = packets.values.reduce(0) { $0 + ($1.isCleared ? $1.size : 0) }
-        findings.expectCount(
-            inProgressBytes, is: inProgress.reduce(cleared) { $0 + $1.size },
-            "bytes of large packets")
-    }
-
     func findLeftovers(_ findings: inout Findings) {
-        findings.expectNone(packets.count + inProgress.count, "large packets")
+        findings.expectNone(sizes.count + cleared.count, "large packets")
     }
 }

@@ -62,12 +62,6 @@ extension WorkerServices {
         if beginYield(session, for: .routeLookups) { input.waitForRoutes(session.ref) }
     }
 
-    /// Whether a large message may start on its way into the ranges, behind this worker's others.
-    func mayStartLarge(_ size: Int, behind ahead: Int) -> Bool {
-        (ahead == 0 || ahead + size <= LargePacketGate.bytesMax(limits, workers: host.workers))
-            && port.takeLargeTurn(size: size)
-    }
-
     /// Pauses the connection that is being read if its message of `size` bytes went to a worker
     /// that is behind. See `MailBackpressure`.
     @inline(never)
@@ -85,6 +79,6 @@ extension WorkerServices {
     /// Whether the mail backlog to a worker is so large that QoS 0 messages for it are dropped.
     func isCrowded(_ other: WorkerAddress) -> Bool {
         port.backlog(to: other) &+ sendBuffer.block(to: other).bytes.count
-            > WorkerLimits.crowdedBytes &+ largePackets.mailAllowance(now: now)
+            > WorkerLimits.crowdedBytes &+ mailAllowance.bytes(at: now)
     }
 }

@@ -34,9 +34,6 @@ package struct MemoryShares {
     /// One turn may copy this much even if `budget` is used up.
     private static var turnBytesMin: Int { 2 * freeBytes }
 
-    /// How often a response is copied between the store and its reader.
-    private static var responseCopies: Int { 6 }
-
     private let limit: Int
     private let high: Int
     /// The buffered bytes of all tenants.
@@ -121,9 +118,6 @@ package struct MemoryShares {
     /// Whether a backlog of QoS 0 may grow further. It cannot be taken back from a reader that
     /// stops, so most of `budget` must remain for the usual backlogs.
     func hasRoom(forBurst unsent: Int) -> Bool { buffered + unsent <= budget / 3 }
-
-    /// Whether the copies that a query's response of this size makes fit below the high mark.
-    func hasRoom(forResponse bytes: Int) -> Bool { Self.responseCopies * bytes <= left }
 
     /// The main pool that remains for the uploads of all tenants, however little memory is left.
     private var uploadBytesMin: Int { max(limit / 32, Self.freeBytes) }

@@ -1,5 +1,6 @@
 import Base
 import KV
+import MQTT
 
 /// Lets the readers of a large stored message share one copy, although each reads it by itself.
 ///
@@ -20,30 +21,73 @@ struct SharedRecords: ~Copyable {
 
     @inline(__always)
     static func key(of record: UnsafeRawBufferPointer, _ hash: TableHash) -> UInt64 {
-        let head = hash.hash(UnsafeRawBufferPointer(rebasing: record.prefix(sampleBytes)))
-        return hash.hash(UnsafeRawBufferPointer(rebasing: record.suffix(sampleBytes)), salt: head)
+        key(of: record, head: UnsafeRawBufferPointer(rebasing: record.prefix(sampleBytes)), hash)
+    }
+
+    @inline(__always)
+    private static func key(
+        of record: UnsafeRawBufferPointer, head: UnsafeRawBufferPointer, _ hash: TableHash
+    ) -> UInt64 {
+        let tail = UnsafeRawBufferPointer(rebasing: record.suffix(sampleBytes))
+        return hash.hash(tail, salt: hash.hash(head))
+    }
+
+    /// Calls `body` with the record's first bytes, as a replayed copy of `version` has them.
+    @inline(__always)
+    private static func withHead<Result>(
+        of record: UnsafeRawBufferPointer, asCopyOf version: UInt64?,
+        _ body: (UnsafeRawBufferPointer) -> Result
+    ) -> Result {
+        let head = UnsafeRawBufferPointer(rebasing: record.prefix(sampleBytes))
+        guard let version else { return body(head) }
+        var marked = Array(head)
+        return marked.withUnsafeMutableBytes {
+            MessageRecord.markAsCopy(of: version, $0)
+            return body(UnsafeRawBufferPointer($0))
+        }
+    }
+
+    static func key(
+        of record: UnsafeRawBufferPointer, asCopyOf version: UInt64?, _ hash: TableHash
+    ) -> UInt64 {
+        withHead(of: record, asCopyOf: version) { key(of: record, head: $0, hash) }
     }
 
     /// Whether the record with this key is probably in memory. Two records can have one key.
     func mayContain(_ key: UInt64) -> Bool { blocks[key] != nil }
 
-    /// Returns a block with these bytes. The caller owns one reference.
-    mutating func block(for record: UnsafeRawBufferPointer, _ hash: TableHash) -> (
-        block: SharedBlock, isKnown: Bool
-    ) {
-        let key = Self.key(of: record, hash)
-        if let known = blocks[key], KeyOrder.compare(known.bytes, record) == 0 {
+    /// Returns a block with these bytes, marked if they are a replayed copy of `version`. The caller
+    /// owns one reference.
+    mutating func block(
+        for record: UnsafeRawBufferPointer, asCopyOf version: UInt64? = nil, _ hash: TableHash
+    ) -> (block: SharedBlock, isKnown: Bool) {
+        let key = Self.key(of: record, asCopyOf: version, hash)
+        if let known = blocks[key], Self.isEqual(known, record, asCopyOf: version) {
             known.retain()
             return (known, true)
         }
         if addedBytes > Self.addedBytesMax { removeUnused() }
         addedBytes += record.count
         let block = SharedBlock.copy(of: record)
+        if let version { MessageRecord.markAsCopy(of: version, block.mutableBytes) }
         if blocks.count < Self.countMax {
             block.retain()
             blocks.updateValue(block, forKey: key)?.release()
         }
         return (block, false)
+    }
+
+    private static func isEqual(
+        _ block: SharedBlock, _ record: UnsafeRawBufferPointer, asCopyOf version: UInt64?
+    ) -> Bool {
+        withHead(of: record, asCopyOf: version) { head in
+            block.count == record.count
+                && KeyOrder.compare(
+                    UnsafeRawBufferPointer(rebasing: block.bytes[..<head.count]), head) == 0
+                && KeyOrder.compare(
+                    UnsafeRawBufferPointer(rebasing: block.bytes[head.count...]),
+                    UnsafeRawBufferPointer(rebasing: record[head.count...])) == 0
+        }
     }
 
     mutating func removeUnused() {

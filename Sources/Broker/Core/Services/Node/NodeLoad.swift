@@ -72,9 +72,9 @@ package final class NodeLoad: Sendable {
     let gathering = SharedGathering()
     let reserve = DiskReserve()
     let otherCluster = OtherClusterWatch()
-    package let largeMessages = LargeMessagePace()
+    package let large: LargeMemory
 
-    package init() {}
+    package init(large: LargeMemory = LargeMemory()) { self.large = large }
 
     // MARK: Connections
 

@@ -54,6 +54,7 @@ struct OverloadController: ~Copyable {
         limits = options.limits.current
         turnLengthMax = limits.loopLag.nanoseconds.magnitude
         loopName = "loop \(options.address.worker.rawValue)"
+        nodeLoad.large.setLimit(limits.memory)
     }
 
     /// Renews the limits and the pressure. Returns true if a reported lag has ended.
@@ -64,6 +65,7 @@ struct OverloadController: ~Copyable {
             limitsEpoch = epoch
             limits = limitStore.current
             turnLengthMax = limits.loopLag.nanoseconds.magnitude
+            nodeLoad.large.setLimit(limits.memory)
         }
         let isShort = nodeLoad.isAnyTenantShort
         pressure = isShort ? commonPressure : .none

@@ -15,6 +15,7 @@ extension AdminHandler {
         }
         withMessage(publish.message, tenant, keepsStamps: publish.keepsStamps) { message in
             message.series = PublishSeries(ticket: ticket).rawValue
+            services.chargeIfLarge(&message)
             worker.router.publish(&message, .admin(ticket))
         }
     }
@@ -54,6 +55,7 @@ extension AdminHandler {
                 ?? []
         }
         if let fault = message.fault(settings, isSystem: publish.isSystem) { return refuse(fault) }
+        if message.payload.count > services.nodeLoad.large.recordBytesMax { return refuse(.tooLarge) }
         return tenant
     }
 

@@ -30,6 +30,7 @@ extension Worker {
         if services.cluster.epoch(of: node) != epoch {
             client.checkLanes(afterRestartOf: node, now: now)
         }
+        dropOffersToLostNodes()
         if services.cluster.peerStarted(node, epoch) { forgetRequests(to: node) }
     }
 
@@ -142,6 +143,7 @@ extension Worker {
     /// Ends all that waits for a response from a node's process, which is gone.
     private func forgetRequests(to node: NodeID) {
         admin.peerLost(node)
+        sendBuffer.offers.removeAll { $0 == node }
         router.forgetDeliveries(of: node)
     }
 }
