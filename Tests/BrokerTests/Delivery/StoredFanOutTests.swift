@@ -110,7 +110,7 @@ struct StoredFanOutTests {
     }
 
     @Test(
-        "a large message goes to one range after another, and the next one follows it",
+        "all ranges share the record of a large message, and the next message follows it",
         arguments: [QoS.atLeastOnce, .exactlyOnce], [UInt32(0), 600])
     func largeMessage(qos: QoS, publisherExpiry: UInt32) throws {
         let rig = try SettingRig(workers: 1) { $0.fanOut.storedCopyBytesMax = 500_000 }
@@ -121,35 +121,15 @@ struct StoredFanOutTests {
         let image = String(repeating: "x", count: 600_000)
         publisher.publish("all/image", image, qos: qos)
         publisher.publish("all/command", "install", qos: qos)
-        var pendingMax = 0
+        var chargedMax = 0
         let isDone = rig.settle {
-            pendingMax = max(pendingMax, worker.client.largeBatchBytes(at: .zero))
+            chargedMax = max(chargedMax, rig.rig.options.load.large.byteCount(of: .uploads))
             return readers.allSatisfy { $0.received.count == 2 } && publisher.sending.isEmpty
         }
-        #expect(isDone)
-        #expect((600_000..<1_200_000).contains(pendingMax))
+        #expect(isDone && worker.client.map[.inbox].count > 1)
+        #expect((600_000..<1_300_000).contains(chargedMax))
         let isInOrder = readers.allSatisfy { $0.payloads == [image, "install"] }
         #expect(isInOrder)
-    }
-
-    @Test("a large retained message also goes to one range after another")
-    func largeRetainedMessage() throws {
-        // A worker may then have 1 MiB of large messages in progress.
-        var limits = NodeLimits()
-        limits.memory = 64 << 20
-        let rig = try SettingRig(workers: 1) { $0.limits = NodeLimitStore(limits) }
-        let worker = rig.rig.rigWorkers[0].worker
-        let image = String(repeating: "x", count: 600_000)
-        _ = rig.publish(rig.connect("publisher"), "image", image, retain: true)
-        let readers = (0..<24).map { rig.connect("reader-\($0)", expiry: 600) }
-        for reader in readers { _ = reader.subscribe(["image"]) }
-        var pendingMax = 0
-        let isDone = rig.settle {
-            pendingMax = max(pendingMax, worker.client.largeBatchBytes(at: .zero))
-            return readers.allSatisfy { $0.received.count == 1 }
-        }
-        #expect(isDone && worker.client.map[.inbox].count > 1)
-        #expect((600_000..<1_200_000).contains(pendingMax))
     }
 
     @Test("a large message reaches every offline session if all its copies fit into the quota")

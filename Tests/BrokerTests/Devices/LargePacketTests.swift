@@ -23,15 +23,66 @@ struct LargePacketTests {
         wire.rig.rigWorkers[wire.link.worker].port[wire.link.key]?.isPaused == true
     }
 
-    @Test("a packet of 8 MiB reaches a persistent session, even if it exceeds the budget")
+    @Test("a packet of 8 MiB reaches a persistent session, even if it exceeds its pool")
     func passes() throws {
-        let node = try smallNode(memory: 16 << 20)
+        let node = try smallNode(memory: 64 << 20)
         let subscriber = try node.subscriber(to: 1) { $0.properties.sessionExpiryInterval = 60 }
         let publisher = try node.open("publisher")
         let size = (8 << 20) - 16
         publisher.send(Self.publish(size))
         publisher.expectResponses(.puback(0))
         #expect(subscriber.delivery()?.payload.count == size)
+    }
+
+    @Test("[refusal D03] a packet above an eighth of the memory is refused before it is read")
+    func neverFits() throws {
+        let publisher = try smallNode(memory: 32 << 20).open("publisher")
+        publisher.send(Array(Self.publish(4 << 20)[..<1_000]))
+        publisher.expectResponses(.disconnect(0x95), .closed)
+    }
+
+    @Test("a complete packet waits while the pool is full, and a small one does not")
+    func waitsForPool() throws {
+        let node = try smallNode(memory: 64 << 20)
+        let memory = node.rig.options.load.large
+        var other: LargeRecord? = memory.allocateAdmitted(4 << 20, in: .uploads)
+        let (camera, sensor) = (try node.open("camera"), try node.open("sensor"))
+        camera.send(Self.publish(300_000))
+        sensor.send(Self.publish(100))
+        sensor.expectResponses(.puback(0x10))
+        node.pass(100)
+        #expect(isPaused(camera) && other.take() != nil)
+        camera.expectResponses(.puback(0x10))
+        #expect(node.rig.run(100) { memory.byteCount(of: .uploads) == 0 })
+    }
+
+    @Test("a record that only a client holds counts for its tenant, and leaves its pool")
+    func leavesPool() {
+        let (memory, tenant) = (LargeMemory(), MemoryMeter())
+        var record: LargeRecord? = memory.allocateAdmitted(1_000, in: .uploads)
+        guard let block = record?.block else { return }
+        block.retain()
+        block.charge(to: tenant)
+        withExtendedLifetime(record) { #expect(memory.byteCount(of: .uploads) == 1_000) }
+        record = nil
+        #expect(memory.byteCount(of: .uploads) == 0 && tenant.byteCount == 1_000)
+        block.release()
+        #expect(tenant.byteCount == 0)
+        tenant.close()
+    }
+
+    @Test(
+        "a large retained message reaches every kind of session, and all charges end",
+        arguments: [UInt32(0), 600])
+    func retained(expiry: UInt32) throws {
+        let rig = try SettingRig(workers: 2) { $0.hasDisk = true }
+        let image = String(repeating: "x", count: 600_000)
+        _ = rig.publish(rig.connect("publisher"), "image", image, retain: true)
+        let readers = (0..<12).map { rig.connect("reader-\($0)", to: $0 % 2, expiry: expiry) }
+        for reader in readers { _ = reader.subscribe(["image"]) }
+        #expect(rig.settle { readers.allSatisfy { $0.payloads == [image] } })
+        let memory = rig.rig.options.load.large
+        #expect(rig.settle { memory.byteCount(of: .uploads) + memory.byteCount(of: .deliveries) == 0 })
     }
 
     @Test("messages of all sizes reach an offline session whole and in order")

@@ -54,6 +54,8 @@ package struct RigOptions: Sendable {
     package var limits = NodeLimitStore()
     /// All nodes share it, unless `measuresDisks` is set.
     package var load = NodeLoad()
+    /// See `Setting.largeEvery`.
+    var largeEvery = 0
     /// Whether each process has its own load, accounts and peer directory, which a `RigMonitor`
     /// keeps current.
     private(set) var measuresDisks = false

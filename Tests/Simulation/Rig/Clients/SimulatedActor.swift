@@ -161,6 +161,9 @@ final class SimulatedActor {
         journal.recordSent(
             payload, topic: topic, qos: qos, step: step, connection: client.connectionCount,
             expirySeconds: expirySeconds)
+        let every = rig.options.largeEvery
+        let isLarge = every > 0 && (serial + step) % every == 0
+        let padding = isLarge ? max(padding, RigMonitor.largeBytesMin + step % 4_000) : padding
         client.publish(
             topic, payload, qos: qos, retain: retain, padding: padding, expirySeconds: expirySeconds
         )

@@ -11,12 +11,14 @@ final class RigMonitor {
     /// What the loops of one process share.
     struct Process {
         let isFront: Bool
-        let load = NodeLoad()
+        let load: NodeLoad
         let peers = PeerDirectory()
         let accounts = TenantAccountTable()
         fileprivate var heardAt: [NodeID: Instant] = [:]
     }
 
+    /// What is large with `Setting.largeEvery`.
+    static let largeBytesMin = 8 << 10
     private static let memoryUnit = 256 << 10
     private static let interval = Duration.seconds(1)
     /// Gossip declares a node dead after about this long.
@@ -34,8 +36,12 @@ final class RigMonitor {
     }
 
     /// Forgets what the node's previous process knew.
-    func start(_ node: Int, as id: NodeID, isFront: Bool) -> Process {
-        let process = Process(isFront: isFront)
+    func start(_ node: Int, as id: NodeID, isFront: Bool, _ options: RigOptions) -> Process {
+        let large =
+            options.largeEvery == 0
+            ? LargeMemory()
+            : LargeMemory(bytesMin: Self.largeBytesMin, poolBytesMax: Self.largeBytesMin * 3 / 2)
+        let process = Process(isFront: isFront, load: NodeLoad(large: large))
         process.peers[id] = PeerDirectory.Node()
         if isFront { process.load.relyOnPeerStorage() }
         processes[node] = process

@@ -52,6 +52,7 @@ extension RigOptions {
         if scenario.has(.logMemoryBytes) { consensus.logMemoryMax = scenario[.logMemoryBytes] }
         // No scenario writes as much as the usual allowance.
         if scenario.has(.checkpointBytes) { consensus.fullDiskAllowanceBytes = 0 }
+        largeEvery = scenario[.largeEvery]
         matchVisits = scenario[.matchVisits]
         if scenario.has(.fanOutSlice) {
             fanOut.slice = scenario[.fanOutSlice]

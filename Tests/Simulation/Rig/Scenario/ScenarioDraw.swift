@@ -78,6 +78,9 @@ package struct ScenarioDraw {
         if mayHaveTraits { draw(.pacedWrites, [1], percent: 40) }
         if mayHaveTraits || scenario.has(.restore) { scenario.drawPlatform() }
         if mayHaveTraits || scenario.workloads.contains(.outages) { scenario.drawIdleSink() }
+        if mayHaveTraits, scenario.toleratesLargeMessages {
+            draw(.largeEvery, [5, 20, 60], percent: 30)
+        }
         scenario.faults.sort { $0.start < $1.start }
     }
 

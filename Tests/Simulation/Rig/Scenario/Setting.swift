@@ -31,6 +31,9 @@ enum Setting: Int, CaseIterable {
 
     case logMemoryBytes
     case checkpointBytes, fanOutSlice, storedSlice, matchVisits, tinyDeduplication, memoryMiB
+    /// Every so many messages of a `SimulatedActor`, one is large. Each pool of `LargeMemory` then
+    /// has room for one or two.
+    case largeEvery
     /// `SessionInboxSize` for the workloads `fleet` and `streams`, and its policy.
     case queueLength, dropsOldest
     /// Direct delivery with its usual limits, or with `DirectLimits.eager` and this deadline in

@@ -22,6 +22,12 @@ extension SimulatedScenario {
         }
     }
 
+    /// Whether no limit on bytes would drop a large message that a workload is owed.
+    var toleratesLargeMessages: Bool {
+        !has(.memoryMiB) && !workloads.contains(where: limitsSpace)
+            && traits.values.allSatisfy { $0.isDisjoint(with: [.smallPackets, .fanOutQuota]) }
+    }
+
     /// Why its traits, or its actions on tenants, cannot run. Nil if they can.
     var traitProblem: String? {
         if !traits.isEmpty, has(.inMemory) || has(.restore) || allowsDataLoss {
