@@ -218,6 +218,7 @@ package final class Node {
         options.loaded = Readiness(workers: options.loops.workers)
         options.peerDirectory[options.node] = options.itself
         options.departure = Departure(workers: options.loops.workers, options.hasLeft)
+        ProcessMemory.keepLargeBlocks(within: options.limits.current.memory)
         let settled = options
         group = try LoopGroup(
             options: options.loops,
@@ -307,7 +308,8 @@ extension NodeOptions {
                 },
                 restart: restartProcess ?? { _ in })
             return ConsensusShell(
-                loop: loop, node: node, store: store, options: consensus, meter: clusterLoopMeter,
+                loop: loop, node: node, store: store, options: consensus, large: load.large,
+                meter: clusterLoopMeter,
                 workers: workers, cluster: cluster, gossip: gossipPart)
         }
         return WorkerShell(loop: loop, listeners: listeners, access: access, options: self)

@@ -78,6 +78,7 @@ extension NodeOptions {
         let votersMax = votersMax
         var storage = NodeStoreOptions(directory: directory, now: boot)
         storage.rocks.cacheBytes = min(storage.rocks.cacheBytes, limits.current.cacheBytesMax)
+        storage.largeBytesMin = load.large.bytesMin
         storage.syncInterval = configuration.syncInterval
         storage.restart = restartProcess
         storage.logError = { [log] in log(.error, $0) }

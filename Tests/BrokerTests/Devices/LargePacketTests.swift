@@ -82,7 +82,8 @@ struct LargePacketTests {
         for reader in readers { _ = reader.subscribe(["image"]) }
         #expect(rig.settle { readers.allSatisfy { $0.payloads == [image] } })
         let memory = rig.rig.options.load.large
-        #expect(rig.settle { memory.byteCount(of: .uploads) + memory.byteCount(of: .deliveries) == 0 })
+        #expect(
+            rig.settle { memory.byteCount(of: .uploads) + memory.byteCount(of: .deliveries) == 0 })
     }
 
     @Test("messages of all sizes reach an offline session whole and in order")

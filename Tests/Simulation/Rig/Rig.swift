@@ -217,10 +217,12 @@ package final class Rig {
         if options.runsServices { settings.tenants = TenantStore(options.tenants.snapshot) }
         nodes[node].configuration = ConfigurationStore(tenants: settings.tenants)
         settings.configurationStore = nodes[node].configuration
-        if let process = monitor?.start(node, as: disk.node, isFront: settings.consensus.isFront) {
+        let isFront = settings.consensus.isFront
+        if let process = monitor?.start(node, as: disk.node, isFront: isFront, options) {
             (settings.load, settings.peerDirectory) = (process.load, process.peers)
             settings.accounts = process.accounts
         }
+        loop.sendBuffer.large = settings.load.large
         settings.node = disk.node
         settings.epoch = disk.epoch
         settings.role = roles?.configured[node] ?? .full
@@ -234,6 +236,7 @@ package final class Rig {
         let workers = (0..<options.workers).map { index in
             let port = RigPort(random: SeededRandom(seed: random.next()), options)
             let storePort = SimulatedStateStorePort(disk.store, stage, seed: random.next())
+            storePort.logDisk = disk.disk
             let worker = settings.makeWorker(
                 port: port, index: WorkerIndex(UInt16(index)), now: now, wallTime(of: node),
                 source: disk, storePort: storePort)

@@ -444,7 +444,7 @@ extension RetainedReplayer {
         )
     }
 
-    /// Whether a large record needs a copy for which its tenant has no room. It is read again later.
+    /// Whether a large record needs a copy for which its tenant has no room. It then waits.
     @inline(never)
     private func mustWait(
         _ record: UnsafeRawBufferPointer, _ response: RetainResponse, _ task: ReplayTask,

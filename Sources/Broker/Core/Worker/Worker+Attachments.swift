@@ -110,10 +110,13 @@ extension Worker {
     /// A range may push to a node's process for a moment after this worker has learned of its end.
     @inline(__always)
     func dropOffersToLostNodes() {
-        if sendBuffer.offers.count > 0 { sendBuffer.offers.removeAll(for: services.cluster.isLost) }
+        guard sendBuffer.offers.count > 0 else { return }
+        sendBuffer.offers.removeAll { services.cluster.isLost($0) }
     }
 
     func reviewLargeRecords() {
+        // An earlier timer has taken the place of this one.
+        guard services.largeReviewAt <= now else { return }
         services.largeReviewAt = .distantFuture
         connectionHandler.reviewLargePackets()
         router.reviewCommitting()

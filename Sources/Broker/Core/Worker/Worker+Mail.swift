@@ -97,7 +97,7 @@ extension Worker {
         case .gathering: services.receiveGatheringNotice(body, from: sender)
         case .adminResponse: admin.receiveResponse(body)
         case .linked, .entryProposal, .markedProposal, .entriesCovered, .replicaOpened, .raft,
-            .nodeAlive, .nodeHealth, .routePatchApplied, .attachment, .largeAppend,
+            .nodeAlive, .nodeHealth, .routePatchApplied, .attachment,
             .readRequest, .snapshotPart, .snapshotStatus, .replicaQuery, .replicaGone,
             .reconfigureRequest, .snapshotUnused, .replicaStopped, .gossipAddress, .relayed:
             break

@@ -294,7 +294,7 @@ package final class InboxMachine: RangeMachine {
                 .loadUpdate, .loadRelay, .balancerDecision, .verification,
                 .rangeReport, .remoteRanges, .inboxCommand, .memberRoom, .outboxOutcome,
                 .isolation, .rebalance, .flapping, .gathering, .largeProposal, .retainedOrder,
-                .willSearch, .direct, .directResponse, .invitation, .batchOffer, .largeAppend,
+                .willSearch, .direct, .directResponse, .invitation, .batchOffer,
                 .largeWanted, .largePart, .attachment:
                 break
             }

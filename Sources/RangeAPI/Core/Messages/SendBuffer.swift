@@ -13,8 +13,6 @@ package enum MessageKind: UInt8, Sendable, CaseIterable {
     case largeProposal = 151
     /// The same for a batch with a `LargeRecord`: see `RangeHost+LargeBatches`.
     case batchOffer = 152
-    /// Cluster loop to cluster loop: a Raft append with the stub of a `LargeEntry`.
-    case largeAppend = 153
     /// Between the loop that has offered a large record and its receiver: see `LargeIntake`.
     case largeWanted = 154
     case largePart = 155

@@ -20,6 +20,7 @@ extension PublishRouter {
                 if let record = batch.largeRecord {
                     return client.propose(
                         .inbox, key: key, token: token, now: services.now, record: record,
+                        mayExceedLimits: mayExceedLimits,
                         head: { $0.append(batch.head) }, tail: { $0.append(batch.tail) })
                 }
                 return client.propose(

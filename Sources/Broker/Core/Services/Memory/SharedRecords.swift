@@ -56,8 +56,8 @@ struct SharedRecords: ~Copyable {
     /// Whether the record with this key is probably in memory. Two records can have one key.
     func mayContain(_ key: UInt64) -> Bool { blocks[key] != nil }
 
-    /// Returns a block with these bytes, marked if they are a replayed copy of `version`. The caller
-    /// owns one reference.
+    /// Returns a block with these bytes, marked if they are a replayed copy of `version`. The
+    /// caller owns one reference.
     mutating func block(
         for record: UnsafeRawBufferPointer, asCopyOf version: UInt64? = nil, _ hash: TableHash
     ) -> (block: SharedBlock, isKnown: Bool) {

@@ -49,7 +49,8 @@ extension WorkerServices {
         submit(operation) { token in
             key.withRawSpan {
                 client.propose(
-                    store, key: $0, token: token, now: now, record: record, head: head, tail: tail)
+                    store, key: $0, token: token, now: now, record: record,
+                    mayExceedLimits: operation.hasTenantWindow, head: head, tail: tail)
             }
         }
     }

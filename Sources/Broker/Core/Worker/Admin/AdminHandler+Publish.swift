@@ -55,7 +55,9 @@ extension AdminHandler {
                 ?? []
         }
         if let fault = message.fault(settings, isSystem: publish.isSystem) { return refuse(fault) }
-        if message.payload.count > services.nodeLoad.large.recordBytesMax { return refuse(.tooLarge) }
+        if message.payload.count > services.nodeLoad.large.recordBytesMax {
+            return refuse(.tooLarge)
+        }
         return tenant
     }
 
