@@ -14,7 +14,9 @@ extension PublishRouter {
 
     /// Continues the large messages whose last step has been committed.
     func reviewCommitting() {
-        fanOuts.stored.reviewCommitting(client, now: services.now)
+        fanOuts.stored.reviewCommitting(client, now: services.now) {
+            services.port.mailInTransit(to: $0) + sendBuffer.block(to: $0).bytes.count
+        }
         awaitCommitting()
     }
 
@@ -105,10 +107,8 @@ extension PublishRouter {
         let key = fanOuts.stored.key(for: message, services.hash)
         let size = message.payload.count
         let routes = plan.stored.count
-        let isLarge =
-            fanOuts.stored.isLarge(
-                size: size, routes: routes, ranges: client.map[.inbox].count)
-            && services.isLogged(message, progress)
+        let isLarge = fanOuts.stored.isLarge(
+            size: size, routes: routes, ranges: client.map[.inbox].count)
         let retainedTopic = QueuedRetained.topic(of: &message, services.hash)
         let isPaced = fanOuts.stored.mustQueue(
             key, routes: routes, payloadBytes: size, isLarge: isLarge)

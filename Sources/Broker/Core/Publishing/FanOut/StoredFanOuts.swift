@@ -151,10 +151,15 @@ struct StoredFanOuts {
 
     /// Continues the queues whose last step is done. A range that does not respond holds up the
     /// others for at most `stepTimeMax`.
-    mutating func reviewCommitting(_ client: RangeClient, now: Instant) {
+    mutating func reviewCommitting(
+        _ client: RangeClient, now: Instant, mailInTransit: (WorkerAddress) -> Int
+    ) {
         for step in exchange(&committing, with: []) {
-            let isPending = step.ranges.contains {
-                client.hasPendingCommand(in: $0, proposedBy: step.since)
+            // QoS 0 bypasses the log, so its step is done when its mail has been handled.
+            let mailMax = (step.queue.first?.record.count ?? .max) / 2
+            let isPending = step.ranges.contains { range in
+                client.hasPendingCommand(in: range, proposedBy: step.since)
+                    || client.map.descriptor(range)?.leader.map(mailInTransit) ?? 0 > mailMax
             }
             if isPending, now < step.since + Self.stepTimeMax {
                 committing.append(step)
