@@ -1,6 +1,7 @@
 import Base
 import Inbox
 import NodeAPI
+import Policy
 import Queues
 
 /// Lists the tenants' queues with one ID that have messages. It asks all inbox ranges at once and
@@ -14,6 +15,8 @@ struct BacklogListing {
     private var asked: Set<Range<Int>> = []
     /// The ranges that must be asked again as soon as they have responded.
     private var repeated: Set<Range<Int>> = []
+    /// The ranges that have failed a request since they were last listed.
+    private var silent: Set<Range<Int>> = []
 
     init(_ query: TenantBacklogQuery, _ channel: NodeChannel) {
         self.query = query
@@ -21,6 +24,18 @@ struct BacklogListing {
     }
 
     var lastSentAt: Instant? { requests.lastSentAt }
+
+    /// Whether requests for a queue would probably only wait for their timeout.
+    func isSilent(_ queue: @autoclosure () -> AdminSessionName) -> Bool {
+        guard !silent.isEmpty else { return false }
+        let bucket = queue().bucket
+        return silent.contains { $0.contains(bucket) }
+    }
+
+    mutating func recordSilence(of queue: AdminSessionName, among ranges: [Range<Int>]) {
+        let bucket = queue.bucket
+        silent.formUnion(ranges.filter { $0.contains(bucket) })
+    }
 
     mutating func begin(in ranges: [Range<Int>]) {
         for buckets in ranges {
@@ -38,6 +53,7 @@ struct BacklogListing {
         for (buckets, result) in requests.takeEnded() {
             let page = result.flatMap(TenantBacklogPage.decode)
             listed += page?.entries ?? []
+            if page != nil, !silent.isEmpty { silent = silent.filter { !$0.overlaps(buckets) } }
             if let next = page?.nextBucket, buckets.contains(Int(next)) {
                 request(from: Int(next), in: buckets)
             } else if repeated.remove(buckets) != nil {
@@ -54,4 +70,8 @@ struct BacklogListing {
         page.firstBucket = UInt16(clamping: bucket)
         requests.send(.tenantBacklogs(page), for: buckets)
     }
+}
+
+extension AdminSessionName {
+    fileprivate var bucket: Int { Int(InboxKeys.bucket(tenant: tenant.bytes, clientID: clientID)) }
 }

@@ -178,6 +178,7 @@ final class RotatingReader: PartitionReader {
         func isPassedOver(_ tenant: TenantName) -> Bool {
             letters.passesOver(tenant, now: now) || configuration.isPurging(tenant)
                 || doubts.queues.contains { $0.tenant == tenant }
+                || listing.isSilent(run.record.queue(of: tenant))
         }
         while let fetch = rotation.nextFetch(isPassedOver: isPassedOver) {
             let queue = queue(fetch.queue)
@@ -192,6 +193,10 @@ final class RotatingReader: PartitionReader {
         for (fetch, result) in fetches.takeEnded() {
             let entries = result.flatMap(RecordsResponse.decode)?.entries ?? []
             if result.map(InboxResult.status) == .noSession { rotation.recordGone(fetch.queue) }
+            // The other tenants of that range would take the turns of those that can be read.
+            if result == nil {
+                listing.recordSilence(of: queue(fetch.queue).name, among: ranges.buckets)
+            }
             // The leader may still be loading them.
             if entries.isEmpty, !rotation.isHolding(fetch.queue) { pace.request() }
             let receipts = rotation.recordFetched(
