@@ -94,7 +94,8 @@ final class WorkerServices {
         attachments = AttachedFrames(on: options.address.node, parts.sendBuffer)
         largeBytesMin = max(options.load.large.bytesMin, WorkerLimits.sharedPayloadMin)
         sendBuffer.large = options.load.large
-        sendBuffer.offers = RecordOffers(node: options.address.node, era: options.epoch.rawValue)
+        sendBuffer.offers = RecordOffers(
+            node: options.address.node, era: options.epoch.rawValue, workers: host.workers)
         host.unhandledMail = { [shell] address in shell.use { $0.mailInTransit(to: address) } }
     }
 

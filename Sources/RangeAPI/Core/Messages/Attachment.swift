@@ -28,8 +28,10 @@ extension SendBuffer {
 
     /// Passes a record with the next frame to `address`, which the caller must send at once.
     package func attach(_ record: LargeRecord, to address: WorkerAddress) {
-        guard !isMuted else { return }
-        let ticket = address.node == offers.node ? large?.deposit(record) : nil
+        let isLocal = address.node == offers.node
+        // An earlier process may have had more workers. Mail to those is dropped.
+        guard !isMuted, !isLocal || address.worker.rawValue < offers.workers else { return }
+        let ticket = isLocal ? large?.deposit(record) : nil
         let attachment =
             ticket.map { Attachment(era: 0, number: UInt64($0), size: 0) }
             ?? offers.add(record, for: address)

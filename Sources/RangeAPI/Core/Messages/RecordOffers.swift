@@ -7,13 +7,16 @@ import Base
 package struct RecordOffers {
     /// The owner's node, and its epoch. An offer of an earlier process has another era.
     package private(set) var node: NodeID?
+    /// The workers of the owner's process.
+    let workers: Int
     private var era: UInt64 = 0
     private var lastNumber: UInt64 = 0
     private var open: [UInt64: (record: LargeRecord, receiver: WorkerAddress)] = [:]
 
-    package init(node: NodeID? = nil, era: UInt64 = 0) {
+    package init(node: NodeID? = nil, era: UInt64 = 0, workers: Int = 0) {
         self.node = node
         self.era = era
+        self.workers = workers
     }
 
     package var count: Int { open.count }
