@@ -4,8 +4,8 @@ extension StoredConfiguration {
     /// them, and takes one search for each tenant and kind.
     package func tenantsWithRecords(from start: String, limit: Int) -> Set<TenantName> {
         var found = Set(
-            connectors.map(\.record).filter { !$0.isDeleted && $0.tenant.text >= start }
-                .map(\.tenant))
+            connectors.map(\.record).filter { !$0.isDeleted }.compactMap(\.tenant)
+                .filter { $0.text >= start })
         for kind in StoredKind.allCases where kind != .deletedTenant {
             // The byte 1 skips all keys with the name before it; see `StoredKey`.
             var position = start.isEmpty ? [1] : Array(start.utf8)
