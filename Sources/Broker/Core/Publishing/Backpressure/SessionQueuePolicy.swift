@@ -91,7 +91,8 @@ struct SessionQueuePolicy {
 
     /// Whether a stored queue is essential; nil if that depends on a user that is not known.
     func isEssential(
-        _ clientID: some Collection<UInt8>, _ slot: TenantSlot, _ known: EssentialQueues
+        _ clientID: some BidirectionalCollection<UInt8>, _ slot: TenantSlot,
+        _ known: EssentialQueues
     ) -> Bool? {
         known.isEssential(clientID, slot, tenant.pointee.settings.essentialSubscribers)
     }

@@ -13,7 +13,7 @@ struct EssentialQueues {
 
     /// Returns nil if that depends on the session's user, which is not known.
     func isEssential(
-        _ clientID: some Collection<UInt8>, _ tenant: TenantSlot,
+        _ clientID: some BidirectionalCollection<UInt8>, _ tenant: TenantSlot,
         _ names: borrowing EssentialSubscribers
     ) -> Bool? {
         let role = QueueRole(clientID)

@@ -37,7 +37,8 @@ struct SubscriberIsolation: ~Copyable {
 
     /// Returns `standard`, `isolated` or `essential`.
     func treatment(
-        of clientID: some Collection<UInt8>, _ tenant: TenantSlot, _ policy: SessionQueuePolicy,
+        of clientID: some BidirectionalCollection<UInt8>, _ tenant: TenantSlot,
+        _ policy: SessionQueuePolicy,
         now: Instant
     ) -> FullQueueRule.Receiver {
         guard policy.isolates || QueueRole(clientID).isAlwaysEssential else { return .standard }
