@@ -34,6 +34,7 @@ struct FieldPrinter {
         "OutboxDoneCommand.outcome": "nil",
         "GroupTakeCommand.isTransfer": "false", "GroupTakeCommand.formerTaker": "''",
         "StoredConnector.allTenants": "nil",
+        "SinkCounts.expiredByTenant": "[]", "SinkCounts.loopedByTenant": "[]",
         "GroupPushMessage.formerTaker": "nil",
     ]
 
