@@ -80,38 +80,48 @@ extension InboxMachine {
     func tenantBacklogs(_ query: TenantBacklogQuery, _ ticket: QueryTicket, _ output: MachineOutput)
     {
         if query.waker != nil { tenantQueues.wait(query) }
-        var listed: [(bucket: UInt16, backlog: TenantBacklog)] = []
+        var listed = backlogged(query)
+        var page = TenantBacklogPage(nextBucket: endBucket)
+        if listed.count > InboxLimits.listPageMax {
+            let last = listed.map(\.bucket).sorted()[InboxLimits.listPageMax - 1]
+            if listed.contains(where: { $0.bucket > last }) { page.nextBucket = last + 1 }
+            listed.removeAll { $0.bucket > last }
+        }
+        listed.sort {
+            guard $0.bucket == $1.bucket else { return $0.bucket < $1.bucket }
+            return name($0.index).tenant.lexicographicallyPrecedes(name($1.index).tenant)
+        }
+        page.entries = listed.map { tenantBacklog($0.index) }
+        output.respond(ticket, page.respond)
+    }
+
+    /// The queues with messages that a query selects. Removes the empty ones from the index.
+    private func backlogged(_ query: TenantBacklogQuery) -> [(bucket: UInt16, index: Int32)] {
+        var selected: [(bucket: UInt16, index: Int32)] = []
         var emptied: [Int32] = []
         for index in tenantQueues.candidates {
             let session = sessions[index]
-            guard let queue = session.pointee.queue, let oldest = queue.oldestSequence else {
+            guard session.pointee.bucket >= query.firstBucket else { continue }
+            guard backlog(index).messages > 0 else {
                 emptied.append(index)
                 continue
             }
-            let tenant = tenants.name(session.pointee.tenant)
-            guard session.pointee.bucket >= query.firstBucket,
-                tenant.withUnsafeBytes({ query.selects(session.pointee.bytes.clientID, in: $0) })
-            else { continue }
-            let backlog = TenantBacklog(
-                tenant: tenant, incarnation: session.pointee.incarnation, oldestSequence: oldest,
-                newestSequence: session.pointee.nextSequence - 1, messages: queue.messages,
-                bytes: queue.bytes)
-            listed.append((session.pointee.bucket, backlog))
+            let isSelected = tenants.name(session.pointee.tenant).withUnsafeBytes {
+                query.selects(session.pointee.bytes.clientID, in: $0)
+            }
+            if isSelected { selected.append((session.pointee.bucket, index)) }
         }
         for index in emptied { tenantQueues.remove(index) }
-        output.respond(ticket, page(of: listed).respond)
+        return selected
     }
 
-    private func page(of listed: [(bucket: UInt16, backlog: TenantBacklog)]) -> TenantBacklogPage {
-        let sorted = listed.sorted {
-            guard $0.bucket == $1.bucket else { return $0.bucket < $1.bucket }
-            return $0.backlog.tenant.lexicographicallyPrecedes($1.backlog.tenant)
-        }
-        let last = sorted.prefix(InboxLimits.listPageMax).last?.bucket ?? 0
-        let shown = sorted.prefix { $0.bucket <= last }
-        return TenantBacklogPage(
-            entries: shown.map(\.backlog),
-            nextBucket: shown.count < sorted.count ? last + 1 : endBucket)
+    private func tenantBacklog(_ index: Int32) -> TenantBacklog {
+        let session = sessions[index]
+        let (messages, bytes) = backlog(index)
+        return TenantBacklog(
+            tenant: tenants.name(session.pointee.tenant), incarnation: session.pointee.incarnation,
+            oldestSequence: session.pointee.queue?.oldestSequence ?? session.pointee.nextSequence,
+            newestSequence: session.pointee.nextSequence - 1, messages: messages, bytes: bytes)
     }
 
     func fetch(_ query: TenantFetchQuery, _ ticket: QueryTicket, _ output: MachineOutput) {
