@@ -138,7 +138,8 @@ final class PostgresSink: SinkConnector {
             do {
                 let own = try self.rows(for: message, formats: formats)
                 if !rejections.isEmpty, destination.progressTable != nil { break }
-                if !progress.includes(message.id) {
+                // In a sink for all tenants, which has no such table, sequence numbers repeat.
+                if destination.progressTable == nil || !progress.includes(message.id) {
                     rows += own
                     offsets += repeatElement(handled, count: own.count)
                     bytes += own.joined().reduce(0) { $0 + ($1?.count ?? 0) }

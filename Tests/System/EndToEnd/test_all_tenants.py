@@ -13,6 +13,8 @@ from test_connectors import ConnectorTest
 
 # With a careless separator, the first two could be taken for each other.
 TENANTS = ["a", "a-b", "default"]
+# In whichever order a batch has the tenants, it then has an older message with a lower number behind a newer one.
+SENDERS = TENANTS * 2
 
 
 class AllTenantsTest(ConnectorTest):
@@ -27,10 +29,10 @@ class AllTenantsTest(ConnectorTest):
     def send_from_all(self) -> None:
         """The messages share a batch, in which their sequence numbers are equal."""
         self.node.api("POST", self.path + "/pause")
-        for tenant in TENANTS:
+        for tenant in SENDERS:
             self.send(tenant, f"of {tenant}")
         self.node.api("POST", self.path + "/resume")
-        self.expect(backlog=0, delivered=len(TENANTS), deadLetters=0)
+        self.expect(backlog=0, delivered=len(SENDERS), deadLetters=0)
 
     def ctl(self, *arguments: str, stdin: str = "") -> str:
         done = self.node.ctl(*arguments, stdin=stdin)
@@ -45,8 +47,8 @@ class DestinationTests(AllTenantsTest):
         self.send("other", "unwanted")
         self.send_from_all()
         self.assertCountEqual([(one["tenant"], one["payload"]) for one in web.members()],
-                              [(tenant, f"of {tenant}") for tenant in TENANTS])
-        self.assertEqual(len({one["id"] for one in web.members()}), len(TENANTS))
+                              [(tenant, f"of {tenant}") for tenant in SENDERS])
+        self.assertEqual(len({one["id"] for one in web.members()}), len(SENDERS))
 
     @unittest.skipUnless(destinations.INITDB, destinations.REMEDY)
     def test_postgresql_gets_a_column(self) -> None:
@@ -56,14 +58,14 @@ class DestinationTests(AllTenantsTest):
         self.serve_all(postgres=database.login() | {"table": "m"})
         self.send_from_all()
         self.assertCountEqual(database.rows("SELECT tenant, payload FROM m"),
-                              [(tenant, f"of {tenant}") for tenant in TENANTS])
+                              [(tenant, f"of {tenant}") for tenant in SENDERS])
 
     @unittest.skipUnless(destinations.KCAT, destinations.REMEDY)
     def test_kafka_gets_a_key_for_each_tenant(self) -> None:
         kafka = running(self, Kafka())
         self.serve_all(kafka={"servers": [kafka.address], "topic": "all"})
         self.send_from_all()
-        self.assertCountEqual(kafka.messages("all"), [(f"{tenant}/t/1", f"of {tenant}") for tenant in TENANTS])
+        self.assertCountEqual(kafka.messages("all"), [(f"{tenant}/t/1", f"of {tenant}") for tenant in SENDERS])
 
     @unittest.skipUnless(destinations.MOSQUITTO, destinations.REMEDY)
     def test_a_bridge_gives_each_tenant_a_prefix(self) -> None:
@@ -71,9 +73,9 @@ class DestinationTests(AllTenantsTest):
         reader = self.subscriber(remote, "#")
         self.serve_all(mqtt={"address": remote.address, "topic": "${tenant}/${topic}"})
         self.send_from_all()
-        received = [reader.receive() for _ in TENANTS]
+        received = [reader.receive() for _ in SENDERS]
         self.assertCountEqual([(one.topic, one.payload.decode()) for one in received],
-                              [(f"{tenant}/t/1", f"of {tenant}") for tenant in TENANTS])
+                              [(f"{tenant}/t/1", f"of {tenant}") for tenant in SENDERS])
 
     def test_republishing_reaches_one_backend_and_does_not_loop(self) -> None:
         self.ctl("tenants", "set", "backend")
@@ -81,10 +83,10 @@ class DestinationTests(AllTenantsTest):
         self.serve_all(topics=["#"], republish={"tenant": "backend", "topic": "${tenant}/${topic}"})
         self.send_from_all()
         self.send("a", "last")
-        received = [reader.receive() for _ in range(len(TENANTS) + 1)]
+        received = [reader.receive() for _ in range(len(SENDERS) + 1)]
         self.assertCountEqual([(one.topic, one.payload.decode()) for one in received],
-                              [(f"{tenant}/t/1", f"of {tenant}") for tenant in TENANTS] + [("a/t/1", "last")])
-        self.expect(backlog=0, delivered=len(TENANTS) + 1)
+                              [(f"{tenant}/t/1", f"of {tenant}") for tenant in SENDERS] + [("a/t/1", "last")])
+        self.expect(backlog=0, delivered=len(SENDERS) + 1)
         self.assertIn(self.name, self.node.api("DELETE", "/tenants/backend?purge=true").json["detail"])
 
     def test_a_sink_of_one_tenant_reads_its_tenant(self) -> None:
@@ -109,7 +111,7 @@ class OperationTests(AllTenantsTest):
         return web
 
     def letters(self, tenant: str) -> list[str]:
-        page = json.loads(self.ctl("sinks", "dead-letters", self.name, "--tenant", tenant, "--json"))
+        page = json.loads(self.node.ctl("sinks", "dead-letters", self.name, "--tenant", tenant, "--json").stdout)
         return [letter["payload"] for letter in page["items"]]
 
     def test_bad_definitions_name_their_field_and_store_nothing(self) -> None:
