@@ -132,10 +132,9 @@ class TenantDeletionTests(DeletionTest):
 
     def test_one_refusal_names_every_definition_in_the_way(self):
         self.call(201, "PUT", "/tenants/defined", {})
-        definitions = {"sinks/copy": {"topics": ["in"], "republish": {"topic": "out"}}, "groups/team": {"filter": "in"},
-                       "streams/log": {"topics": ["in"], "keep": {"bytes": "1MiB"}}}
-        for path, body in definitions.items():
-            self.call(201, "PUT", f"/{path}?tenant=defined", body)
+        self.call(201, "PUT", "/sinks/copy", {"tenant": "defined", "topics": ["in"], "republish": {"topic": "out"}})
+        self.call(201, "PUT", "/groups/team?tenant=defined", {"filter": "in"})
+        self.call(201, "PUT", "/streams/log?tenant=defined", {"topics": ["in"], "keep": {"bytes": "1MiB"}})
         detail = self.call(409, "DELETE", "/tenants/defined?purge=true")["detail"]
         for subject in "sink 'copy'", "group 'team'", "stream 'log'":
             self.assertIn(subject, detail)

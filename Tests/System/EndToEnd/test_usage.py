@@ -36,7 +36,8 @@ class UsageTests(harness.ClusterTest):
             sensor.publish("in")
 
     def test_events_and_sinks_count_in_neither_direction(self) -> None:
-        self.node.api("PUT", "/sinks/copy?tenant=events", {"topics": ["in"], "republish": {"topic": "out"}})
+        sink = {"tenant": "events", "topics": ["in"], "republish": {"topic": "out"}}
+        self.assertEqual(self.node.api("PUT", "/sinks/copy", sink).status, 201)
         reader, *watchers = (self.connect(self.node, f"client{number}", user="events/ann") for number in range(3))
         for qos, watcher in enumerate(watchers):
             watcher.subscribe("$SYS/events/connected/sensor", qos=qos)
