@@ -28,8 +28,12 @@ extension ConnectionHandler {
     private func passesGate(size: Int, _ session: SessionHandle) -> Bool {
         // The fast paths for repeated packets charge no record.
         router.forgetPublisher()
-        services.reviewLargeRecords(by: services.now + LargeMemory.pollInterval)
-        return services.largePackets.admit(session, size: size, nodeLoad.large, now: services.now)
+        let now = services.now
+        let isAdmitted = services.largePackets.admit(session, size: size, nodeLoad.large, now: now)
+        // A packet that passes needs the review only if it is refused, which is rare.
+        let pause = isAdmitted ? WorkerLimits.memoryReviewInterval : LargeMemory.pollInterval
+        services.reviewLargeRecords(by: now + pause)
+        return isAdmitted
     }
 
     private func refuseForMemory(size: Int, _ session: SessionHandle) {

@@ -133,6 +133,11 @@ final class AttachedFrames {
 
     /// Gives up the records of the processes that have ended, and starts those that fit.
     func advance(now: Instant, hasEnded: (NodeID, LivenessEpoch) -> Bool) {
+        // A ticket within the node needs none of this.
+        if heldBytes == 0, postponed.isEmpty, intake.nextDeadline == .distantFuture, intake.isEmpty
+        {
+            return
+        }
         for offer in remove(where: { hasEnded($0.source.node, LivenessEpoch($0.name.era)) }) {
             release(offer)
             offer.item.end(with: nil)
