@@ -157,7 +157,7 @@ package struct YAMLParser {
         } else if state.error != YAML_READER_ERROR {
             let start = state.context == nil ? linesBefore : state.context_mark.line
             text += "; check the indentation, quotes and brackets from line \(start + 1) on, "
-            text += "and quote values that contain [, { or ': '"
+            text += "and quote values that contain [, {, * or ': '"
         }
         return Failure(line: linesBefore + 1, problem: text)
     }
