@@ -85,6 +85,51 @@ class EpollLargeMessageTests(LargeMessageTests):
     poller = "epoll"
 
 
+class LargeMessageClusterTests(harness.ClusterTest):
+    """Records that other loops get by ticket, and that other nodes fetch."""
+
+    node_count = 3
+
+    @classmethod
+    def options(cls) -> dict[str, object]:
+        return {"loops": 2}
+
+    def test_each_kind_of_subscriber_gets_large_and_small_messages_in_order(self) -> None:
+        generator = random.Random(3)
+        payloads = [generator.randbytes(size) for size in (700_000, 10, 1_300_000, 300_000, 20)]
+        for qos in (0, 1, 2):
+            topic = f"kinds/{qos}"
+            subscribers = []
+            for number, node in enumerate(self.nodes):
+                for kind in ("clean", "stored", "clean-member", "stored-member"):
+                    name = f"{kind}-{number}-{qos}"
+                    client = self.connect(node, name, version=4, clean=kind.startswith("clean"))
+                    client.subscribe(f"$share/{name}/{topic}" if kind.endswith("member") else topic, qos)
+                    subscribers.append((name, client))
+            publisher = self.connect(self.nodes[qos], f"publisher-{qos}", version=4, clean=False)
+            for payload in payloads:
+                publisher.publish(topic, payload, qos=qos)
+            for name, client in subscribers:
+                received = [client.receive().payload for _ in payloads]
+                # A group promises no order.
+                order = sorted if "member" in name else list
+                self.assertTrue(order(received) == order(payloads), name)
+
+    def test_a_large_message_is_read_from_the_store_for_each_node(self) -> None:
+        image = random.Random(4).randbytes(900_000)
+        for number, node in enumerate(self.nodes):
+            offline = self.connect(node, f"offline-{number}", version=4, clean=False)
+            offline.subscribe("image", 1)
+            offline.disconnect()
+        self.connect(self.node).publish("image", image, retain=True)
+        for number, node in enumerate(self.nodes):
+            clients = [self.connect(node, f"offline-{number}", version=4, clean=False)]
+            for is_clean in (True, False):
+                clients.append(self.connect(node, f"late-{number}-{is_clean}", version=4, clean=is_clean))
+                clients[-1].subscribe("image", 1)
+            self.assertTrue(all(client.receive().payload == image for client in clients))
+
+
 class GatherEventsTests(unittest.TestCase):
     def effective(self, *arguments):
         result = harness.apus("serve", "--print-config", *arguments)
