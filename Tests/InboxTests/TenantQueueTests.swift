@@ -72,6 +72,24 @@ struct TenantQueueTests {
         return try #require(PurgeResult.decode(pair.apply(.purge(command))))
     }
 
+    @Test("an audit lists more queues than fit into one result")
+    func longAudit() throws {
+        let count = 800
+        for number in 0..<count {
+            insert(0..<1, in: String(repeating: "t", count: 60) + "\(number)")
+        }
+        var command = AuditCommand(.routine)
+        var found: [[UInt8]] = []
+        for _ in 0..<10 where !command.isAtEnd {
+            let result = pair.apply(.audit(command))
+            #expect(result.count <= RangeLimits.resultBytesMax)
+            let page = try #require(AuditPage.decode(result))
+            found += page.queues.map(\.name.tenant)
+            command = page.next
+        }
+        #expect(found.count == count && Set(found).count == count)
+    }
+
     @Test("the first insert creates a queue, which counts as no session")
     func creation() throws {
         #expect(insert(0..<3, in: "acme") == [.stored, .stored, .stored])

@@ -28,13 +28,14 @@ QOS_1 = 2
 class Platform:
     def __init__(self, cluster: harness.Cluster, database: destinations.Postgres) -> None:
         cluster.write("postgres.secret", database.password)
-        self.nodes = cluster.start(3, {"sinks.secretsDirectory": cluster.directory})
+        self.nodes = cluster.start(3, {"sinks.secretsDirectory": cluster.directory, "limits.loopLag": "1m"})
         self.database = database
         self.sent = 0
         database.run("CREATE TABLE m (id text PRIMARY KEY, tenant text, topic text, time timestamptz, payload text)")
 
     def connect(self, number: int, tenant: str) -> Client:
         client: Client = self.nodes[number % 3].connect(f"d{number}", user=f"{tenant}/device", timeout=60)
+        assert client.code == 0, f"the node refused a device with code {client.code}"
         return client
 
     def change(self, method: str, path: str, body: object = None) -> None:

@@ -6,6 +6,8 @@ import MQTT
 extension InboxMachine {
     /// What one renewed route or listed queue adds to a scan's cost, in records that are only read.
     private static var auditedItemCost: Int { 4 }
+    /// `RangeLimits.resultBytesMax`, less the size of a result without queues.
+    private static var auditedBytesMax: Int { (64 << 10) - 13 }
 
     func audit(_ command: AuditCommand, _ output: MachineOutput) {
         guard version.repairsAfterRecovery else { return output.result.append(status: .malformed) }
@@ -35,26 +37,32 @@ extension InboxMachine {
 
     private func visit(_ page: inout AuditPage, end: Int, _ output: MachineOutput) {
         var cost = 0
-        while cost < InboxLimits.listScanMax, page.next.visited < end {
+        var room = Self.auditedBytesMax
+        while cost < InboxLimits.listScanMax, room >= 0, page.next.visited < end {
             guard let bucket = sessions.firstOccupiedBucket(from: page.next.visited) else {
                 page.next.visited = end
                 return
             }
             var records: [Int32] = []
             sessions.forEach(inBucket: bucket) { records.append($0) }
-            var queues: [AuditPage.Queue] = []
+            // The order within a bucket differs between replicas, and the result must not.
+            let queues = records.compactMap(auditedQueue).sorted {
+                InboxKeys.sessionPrefix($0.name).lexicographicallyPrecedes(
+                    InboxKeys.sessionPrefix($1.name))
+            }
+            let fitting = queues.prefix { queue in
+                room -= queue.byteCount
+                return room >= 0
+            }
+            // The next page begins with this bucket. One that exceeds a whole page is cut short.
+            guard room >= 0 || page.queues.isEmpty else { return }
+            page.queues += fitting
             for index in records {
-                if let queue = auditedQueue(index) { queues.append(queue) }
                 if page.next.mode != .routine { forgetRevision(of: index, output) }
                 guard page.next.mode == .afterRecovery else { continue }
                 cost += Int(sessions[index].pointee.subscriptionCount) * Self.auditedItemCost
                 renewRoutes(of: index, output)
                 forgetGroupMarks(of: index, output)
-            }
-            // The order within a bucket differs between replicas, and the result must not.
-            page.queues += queues.sorted {
-                InboxKeys.sessionPrefix($0.name).lexicographicallyPrecedes(
-                    InboxKeys.sessionPrefix($1.name))
             }
             cost += records.count + queues.count * Self.auditedItemCost
             page.next.visited = bucket + 1
@@ -80,4 +88,9 @@ extension InboxMachine {
         forgetStreamGeneration(of: index, output)
         forgetDeclarationRevision(of: index, output)
     }
+}
+
+extension AuditPage.Queue {
+    /// Its size in a page: two names with their lengths, and a flag.
+    fileprivate var byteCount: Int { name.tenant.count + name.clientID.count + 5 }
 }
