@@ -65,6 +65,15 @@ package struct OutboxPutCommand: Equatable, Sendable {
         writer.patch(bigEndian: UInt32(recordBytes), at: writer.count - 4)
     }
 
+    /// The record within the bytes from which this command was decoded. Nil if it has several.
+    func onlyRecord(in command: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
+        guard items.count == 1 else { return nil }
+        var options = ByteWriter()
+        encodeOptions(into: &options)
+        let end = command.count - options.count
+        return UnsafeRawBufferPointer(rebasing: command[end - items[0].record.count..<end])
+    }
+
     /// Writes what follows the records.
     package func encodeOptions(into writer: inout ByteWriter) {
         let hasFingerprints = items.contains { $0.fingerprint != .unknown }

@@ -12,12 +12,15 @@ import MQTT
 /// Entries are sent in sequence order, at most `InboxLimits.outboxWindow` at a time. They are
 /// resent after a leader change or after `retryMilliseconds`. Receivers deduplicate them by source.
 extension InboxMachine {
+    /// `record` is that of the only item within a large entry, which the store then shares.
     func outboxPut(
-        _ command: OutboxPutCommand, _ position: ApplyPosition, _ output: MachineOutput
+        _ command: OutboxPutCommand, record: UnsafeRawBufferPointer? = nil,
+        _ position: ApplyPosition, _ output: MachineOutput
     ) {
         var result = OutboxPutResult(items: [])
         for item in command.items {
-            result.items.append(outboxPut(command.tenant, item, command.options, position, output))
+            result.items.append(
+                outboxPut(command.tenant, item, command.options, record, position, output))
         }
         output.result.append(status: .ok)
         result.encode(into: &output.result)
@@ -25,8 +28,7 @@ extension InboxMachine {
 
     private func outboxPut(
         _ tenant: [UInt8], _ item: OutboxPutCommand.Item, _ options: OutboxPutCommand.Options,
-        _ position: ApplyPosition,
-        _ output: MachineOutput
+        _ record: UnsafeRawBufferPointer?, _ position: ApplyPosition, _ output: MachineOutput
     ) -> OutboxPutResult.Item {
         let index = find(SessionName(tenant: tenant, clientID: item.clientID))
         guard index >= 0, sessions[index].pointee.kind == .stored else {
@@ -55,7 +57,8 @@ extension InboxMachine {
         }
         let sequence = item.record.withUnsafeBytes {
             appendOutbox(
-                index, willNumber: 0, byteCount: UInt32($0.count), record: $0, position, output)
+                index, willNumber: 0, byteCount: UInt32($0.count), record: record ?? $0, position,
+                output)
         }
         let inbound = SessionExtras.Inbound(
             packetID: item.packetID, refusal: options.contains(.isRefusable) ? .possible : .never,
@@ -135,10 +138,13 @@ extension InboxMachine {
         beginValue()
         value.append(bigEndian: willNumber)
         value.append(bigEndian: byteCount)
-        if let record { value.append(record) }
-        cause.encode(into: &value)
-        insert(output)
-        if byteCount > RangeLimits.keptBytesMax { value = ByteWriter() }
+        if let record, cause == .unknown {
+            insert(endingWith: record, output)
+        } else {
+            if let record { value.append(record) }
+            cause.encode(into: &value)
+            insert(output)
+        }
         extras.outbox.append(
             .init(sequence: sequence, willNumber: willNumber, byteCount: byteCount, cause: cause))
         addWork(index)

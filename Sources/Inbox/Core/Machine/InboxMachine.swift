@@ -138,6 +138,9 @@ package final class InboxMachine: RangeMachine {
             if kind == .insert {
                 insert(fields, position, output)
             } else if let command = InboxCommand.decode(kind, &fields), fields.isComplete {
+                if output.entry != nil, case .outboxPut(let put) = command {
+                    return outboxPut(put, record: put.onlyRecord(in: raw), position, output)
+                }
                 apply(command, position, output)
             } else {
                 output.result.append(status: .malformed)
