@@ -70,7 +70,9 @@ final class FaultInjector {
         case .homeMoves: moveHomes()
         case .destinationOutage, .consumerStall, .editSink, .addSinkStream, .removeSinkStream,
             .replayLetters, .editGroup, .denyCleanMembers, .denyMember, .denyTopic, .changeLogins,
-            .quota, .changeMount, .changeRule, .ban, .purgeQueue, .deleteUser, .deleteTenant:
+            .quota, .changeMount, .changeRule, .ban, .purgeQueue, .deleteUser, .deleteTenant,
+            .importSink, .changeFilters, .pauseSink, .replaceSink, .platformOutage, .floodSink,
+            .replaceCustomer:
             break
         }
     }
