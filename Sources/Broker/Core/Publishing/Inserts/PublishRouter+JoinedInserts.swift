@@ -29,7 +29,7 @@ extension PublishRouter {
     func isJoinable(_ batch: InsertBatches.Batch, _ progress: FanOutProgress) -> Bool {
         guard case .session = progress.origin else { return false }
         return progress.waits && batch.encoder.receiverCount == 1
-            && batch.byteCount <= Self.joinedBytesMax
+            && batch.byteCount <= Self.joinedBytesMax && batch.largeRecord == nil
     }
 
     /// Returns false if the message needs its own command.

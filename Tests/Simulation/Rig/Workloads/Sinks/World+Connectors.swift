@@ -46,7 +46,10 @@ extension World {
             var next: UInt64 = 0
             repeat {
                 let page = try queue.page(from: next, limit: 100)
-                payloads += page.letters.map { String(decoding: $0.message.payload, as: UTF8.self) }
+                payloads += page.letters.map { letter in
+                    let text = letter.message.payload.prefix { $0 != RigClient.paddingByte }
+                    return String(decoding: text, as: UTF8.self)
+                }
                 next = page.next
             } while next != 0
             return payloads

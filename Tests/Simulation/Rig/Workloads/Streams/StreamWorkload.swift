@@ -95,7 +95,8 @@ final class StreamWorkload: Workload {
                     StreamSearch.Query(), in: record, StreamAdministration(channel: channel))
                 var payloads: [String] = []
                 while let found = try search.next() {
-                    payloads.append(String(decoding: found.message.payload, as: UTF8.self))
+                    let text = found.message.payload.prefix { $0 != RigClient.paddingByte }
+                    payloads.append(String(decoding: text, as: UTF8.self))
                 }
                 return payloads
             } ?? []
