@@ -9,7 +9,7 @@ package protocol LogPort: AnyObject {
     func write(_ batch: LogBatch)
     /// How far the log has been synced.
     var syncedMark: LogMark { get }
-    /// Reads a part of a large entry for another node. `ConsensusMachine.completeLogRead` follows.
+    /// Reads bytes of a large entry for a node. `ConsensusMachine.completeLogRead` follows.
     func read(_ place: LogPlace, for node: NodeID)
 }
 
@@ -332,8 +332,7 @@ package final class ConsensusMachine {
         agenda.reviewWatches(now: now)
         while let group = agenda.nextDirty() {
             if health.isDiskLate, !group.isClosed { group.applyUnwritten() }
-            // The home worker must not be sent the old place of a body that is being moved.
-            if !group.isClosed, group.node.hasReady, group.bodies.movingCount == 0 { settle(group) }
+            if !group.isClosed, group.node.hasReady { settle(group) }
             measureCommits(of: group, now: now)
             agenda.watch(group, now: now)
         }
@@ -489,7 +488,7 @@ package final class ConsensusMachine {
             guard let group = groups[range], !logBatcher.isWriting(group), group.unwritten.isEmpty,
                 group.node.appliedIndex == group.covered.index,
                 group.log.lastIndex > group.covered.index,
-                group.log.lastIndex == group.node.stableIndex,
+                group.log.lastIndex == group.node.stableIndex, loadBodies(of: group),
                 let tail = try? group.log.entries(
                     group.covered.index + 1..<group.log.lastIndex + 1, weightMax: .max)
             else { continue }

@@ -57,6 +57,7 @@ extension ConsensusMachine {
     /// Takes the result of `LogPort.read`. The follower verifies the bytes.
     package func completeLogRead(_ bytes: [UInt8]?, for node: NodeID) {
         guard let wanted = large.endRead(for: node) else { return }
+        guard node != address.node else { return restoreBody(wanted.name, from: bytes) }
         let follower = WorkerAddress(node: node, worker: .consensus)
         guard let bytes else {
             return wanted.respond(with: nil, to: follower, isLocal: false, sendBuffer)
@@ -164,8 +165,35 @@ extension ConsensusMachine {
         for entry in batch.largeEntries {
             guard let group = groups[entry.range] else { continue }
             group.bodies.recordWritten(entry, token: batch.token, tick: peers.ticks)
-            markDirty(group)
         }
+    }
+
+    /// Returns whether all bodies are in memory, so that the group's tail can be written again.
+    /// Otherwise it reads the next one.
+    func loadBodies(of group: RangeGroup) -> Bool {
+        guard let body = group.bodies.renew(tick: peers.ticks) else { return true }
+        let name = LargeName(.entry, range: group.range, era: body.id.term, number: body.id.index)
+        if let place = body.place,
+            large.beginRead(LargeWanted(name, offset: 0, count: place.count), for: address.node)
+        {
+            logPort.read(place, for: address.node)
+        }
+        return false
+    }
+
+    /// The pool may have no room for a whole tail, so its other users wait until that is written.
+    private func restoreBody(_ name: LargeName, from bytes: [UInt8]?) {
+        guard let group = groups[name.range], let memory = sendBuffer.large,
+            var body = group.bodies[EntryID(term: name.era, index: name.number)]
+        else { return }
+        guard let bytes, bytes.withUnsafeBytes(EntryStub.init(entry:)) == body.stub else {
+            return group.bodies.release { _ in true }
+        }
+        body.record = memory.allocateAdmitted(bytes.count, in: .replicas)
+        body.record?.mutableBytes.copyBytes(from: bytes)
+        body.writtenAt = peers.ticks
+        group.bodies.insert(body)
+        large.addResident(group)
     }
 
     /// Says where the home worker finds a committed entry. Returns the bytes that it needs as well.

@@ -4,13 +4,14 @@ import Raft
 /// The bytes for which the stubs in a group's log stand. Each body is in memory, on disk, or both.
 ///
 /// Owned by a `RangeGroup`. `LargeMemory` bounds those in memory, and the size of the log bounds
-/// the others. Invariant: every stub in the log has a body.
+/// the others. Invariants: every stub in the log has a body. A body that is being written is in
+/// memory and has no place, so nobody is given a place that the write makes obsolete.
 struct EntryBodies {
     struct Body {
         let id: EntryID
         let stub: EntryStub
         var record: LargeRecord?
-        /// Nil until the body is written.
+        /// Nil until the last write of the body has completed.
         var place: LogPlace?
         /// The token of the last batch that writes the body, and the tick at which that completed.
         var token: UInt64 = 0
@@ -20,8 +21,6 @@ struct EntryBodies {
     private var bodies: [UInt64: Body] = [:]
     /// The indexes of the bodies that are in memory.
     private var resident: [UInt64] = []
-    /// The bodies that are being copied to the end of the log. Their places are about to change.
-    private(set) var movingCount = 0
 
     var isEmpty: Bool { bodies.isEmpty }
     var hasResident: Bool { !resident.isEmpty }
@@ -41,16 +40,21 @@ struct EntryBodies {
 
     /// Adds the entry of a stub to a batch.
     mutating func write(_ id: EntryID, of range: RangeID, into batch: LogBatch) {
-        guard let body = self[id] else { invariantFailed("\(range) has no body for \(id)") }
+        guard let body = self[id], let record = body.record else {
+            invariantFailed("\(range) has no body in memory for \(id)")
+        }
         bodies[id.index]?.token = batch.token
-        if body.place != nil { movingCount += 1 }
-        batch.append(
-            LogBatch.LargeEntry(
-                range: range, id: id, stub: body.stub, record: body.record, source: body.place))
+        bodies[id.index]?.place = nil
+        batch.append(LogBatch.LargeEntry(range: range, id: id, stub: body.stub, record: record))
+    }
+
+    /// Makes the bodies in memory count as just written. Returns the first one that is not.
+    mutating func renew(tick: Int) -> Body? {
+        for index in resident { bodies[index]?.writtenAt = tick }
+        return bodies.values.filter { $0.record == nil }.min { $0.id.index < $1.id.index }
     }
 
     mutating func recordWritten(_ entry: LogBatch.LargeEntry, token: UInt64, tick: Int) {
-        if entry.source != nil { movingCount = max(movingCount - 1, 0) }
         guard self[entry.id]?.token == token else { return }
         bodies[entry.id.index]?.place = entry.place
         bodies[entry.id.index]?.writtenAt = tick

@@ -3,7 +3,7 @@ import Base
 /// The cluster loop's work on large entries: see `ConsensusMachine+LargeEntries`.
 ///
 /// Owned by a `ConsensusMachine`. It has at most one transfer for each range, and one read of the
-/// log for each other node.
+/// log for each node.
 struct LargeReplication {
     var intake: LargeIntake<Void>
     /// The groups that have bodies in memory.

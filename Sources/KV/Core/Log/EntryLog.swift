@@ -183,16 +183,11 @@ package final class EntryLog {
         }
     }
 
-    /// Like `note`, and reads the large entries that are not in memory.
+    /// Like `note`, for a batch that has large entries.
     @inline(never)
-    private func noteLarge(_ batch: LogBatch) throws(StoreError) {
+    private func noteLarge(_ batch: LogBatch) {
         var start = 0
-        for (position, entry) in batch.largeEntries.enumerated() {
-            if entry.record == nil, let source = entry.source {
-                let record = LargeRecord(taking: .allocate(count: source.count))
-                try disk.read(source, into: record.mutableBytes)
-                batch.largeEntries[position].record = record
-            }
+        for entry in batch.largeEntries {
             note(UnsafeRawBufferPointer(rebasing: batch.bytes[start..<entry.head.lowerBound]))
             note(
                 .entries(
@@ -208,7 +203,7 @@ package final class EntryLog {
     private func addLarge(_ batch: LogBatch, to parts: inout [UnsafeRawBufferPointer]) {
         var (start, offset) = (0, parts.reduce(size) { $0 + $1.count })
         for (position, entry) in batch.largeEntries.enumerated() {
-            guard let record = entry.record else { invariantFailed("\(entry.id) has no bytes") }
+            let record = entry.record
             parts.append(
                 UnsafeRawBufferPointer(rebasing: batch.bytes[start..<entry.head.upperBound]))
             parts.append(record.bytes)
@@ -237,7 +232,7 @@ package final class EntryLog {
         }
         if size + length > capacity { disk.makeRoom(for: length) }
         for batch in batches {
-            if batch.largeBytes == 0 { note(batch.bytes) } else { try noteLarge(batch) }
+            if batch.largeBytes == 0 { note(batch.bytes) } else { noteLarge(batch) }
         }
         return group(batches, length)
     }

@@ -12,9 +12,7 @@ package final class LogBatch: @unchecked Sendable {
         let range: RangeID
         let id: EntryID
         let stub: EntryStub
-        /// If this is nil, the log reads the entry from `source`, where it has written it before.
-        var record: LargeRecord?
-        let source: LogPlace?
+        let record: LargeRecord
         /// The part of `bytes` that begins the entry's record.
         var head = 0..<0
         /// Set by the log.

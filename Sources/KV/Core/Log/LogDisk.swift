@@ -14,9 +14,6 @@ package protocol LogDisk: AnyObject {
     /// The contents of a segment. Zeros may follow its last group.
     func read(_ segment: UInt64) throws(StoreError) -> [UInt8]
 
-    /// Fills `bytes` from a place of that size.
-    func read(_ place: LogPlace, into bytes: UnsafeMutableRawBufferPointer) throws(StoreError)
-
     /// Creates a segment that begins with `bytes` and is durable on return. Preallocates `reserve`
     /// bytes. Later appends go to this segment.
     func create(
@@ -64,16 +61,6 @@ extension LogDisk {
     package func appendAndSync(_ parts: [UnsafeRawBufferPointer]) throws(StoreError) {
         try append(parts)
         try sync()
-    }
-
-    package func read(_ place: LogPlace, into bytes: UnsafeMutableRawBufferPointer)
-        throws(StoreError)
-    {
-        let part = try read(place.segment).dropFirst(place.offset).prefix(place.count)
-        guard part.count == place.count else {
-            throw StoreError(.corruption, path(of: place.segment), "ends within an entry")
-        }
-        bytes.copyBytes(from: part)
     }
 
     package func stage(_ parts: [UnsafeRawBufferPointer]) -> DirectWrite? { nil }

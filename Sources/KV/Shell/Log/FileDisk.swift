@@ -63,13 +63,7 @@ package final class FileDisk: LogDisk {
         }
     }
 
-    package func read(_ place: LogPlace, into bytes: UnsafeMutableRawBufferPointer)
-        throws(StoreError)
-    {
-        try Self.read(place, in: folder, into: bytes)
-    }
-
-    /// Any thread may call this.
+    /// Fills `bytes` from a place of that size. Any thread may call this.
     static func read(
         _ place: LogPlace, in folder: String, into bytes: UnsafeMutableRawBufferPointer
     )

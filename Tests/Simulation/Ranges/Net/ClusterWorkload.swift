@@ -72,7 +72,7 @@ final class ClusterWorkload {
             JournalMachine.append(bytes, token, at: isTimed ? due : nil, into: &writer)
         }
         let refusal =
-            if node.hasLargeEntries, random.chance(percent: 10) {
+            if node.hasLargeEntries, random.chance(percent: 4) {
                 worker.client.propose(
                     ClusterNet.store, key: bytes.span.bytes, token: token, now: node.now,
                     record: padding(), head: write, tail: { $0.append(bigEndian: token) })

@@ -45,6 +45,10 @@ package final class SimulatedDisk: LogDisk {
         return file.bytes
     }
 
+    func read(_ place: LogPlace, into bytes: UnsafeMutableRawBufferPointer) throws(StoreError) {
+        bytes.copyBytes(from: try read(place.segment).dropFirst(place.offset).prefix(place.count))
+    }
+
     package func create(
         _ segment: UInt64, beginningWith bytes: [UInt8], reserve: Int
     ) throws(StoreError) {
