@@ -24,6 +24,8 @@ final class ConnectorSupervisor: @unchecked Sendable {
     private var replay: RetainedReplay?
     /// The last revision that was logged as unreadable.
     private var unreadable: UInt64?
+    /// The last measurement of a sink for all tenants, if it has found no backlog.
+    private var emptyTenants: (queues: [QueueState], isOwned: [Bool], until: Instant)?
 
     init(_ record: StoredConnector, _ environment: SinkEnvironment, _ schedule: ReviewSchedule)
         throws(QueueError)
@@ -141,10 +143,7 @@ final class ConnectorSupervisor: @unchecked Sendable {
                 pause = SinkLimits.reviewRetry
             }
         }
-        let backlogs =
-            isOwned.contains(true)
-            ? QueueState.addTenants(of: assignment.record, to: queues, channel) { isOwned[$0] }
-            : queues
+        let backlogs = addTenants(of: assignment.record, to: queues, isOwned)
         measure(backlogs, isPaused: !assignment.record.forwardsMessages)
         if let coordinator = HandoverCoordinator(assignment, channel, environment) {
             guard partitions[0].run != nil else { return pause }
@@ -152,6 +151,20 @@ final class ConnectorSupervisor: @unchecked Sendable {
             return SinkLimits.reviewRetry
         }
         return try replayRetained(assignment) ? .zero : pause
+    }
+
+    /// Listing the tenants' queues takes two queries for each range, so an idle sink does it less.
+    private func addTenants(of record: StoredConnector, to queues: [QueueState], _ isOwned: [Bool])
+        -> [QueueState]
+    {
+        guard record.tenant == nil, isOwned.contains(true) else { return queues }
+        if let last = emptyTenants, last.isOwned == isOwned, channel.now < last.until {
+            return last.queues
+        }
+        let all = QueueState.addTenants(of: record, to: queues, channel) { isOwned[$0] }
+        let isEmpty = all.prefix(isOwned.count).allSatisfy { $0.isBacklogKnown && $0.messages == 0 }
+        emptyTenants = isEmpty ? (all, isOwned, channel.now + SinkLimits.quietTime) : nil
+        return all
     }
 
     /// Returns whether there was anything to do.
