@@ -271,6 +271,14 @@ final class ReasonChecker {
             return reason == .purged
                 && world.isAffected(by: .deleteTenant, in: workload, since: time)
         }
+        // The backend gets the other workloads' messages with their QoS and their expiry.
+        if tenant == workload.tenant, scenario.has(.republishes), scenario.has(.takesAllTopics) {
+            if reason == .offlineQoS0 { return world.isDisturbed(since: time) }
+            return reason == .expired
+                && scenario.workloads.contains {
+                    mayExpire(in: $0, since: time) || scenario.traits(of: $0).contains(.expiring)
+                }
+        }
         if reason == .overflow {
             return scenario.has(.shortTenantQueues) && tenant == PlatformWorkload.flooder
         }

@@ -110,7 +110,7 @@ final class PlatformWorkload: Workload {
     func act(_ random: inout SeededRandom, _ journal: inout Journal) {
         let loadTime = world.loadBegan.map { world.now - $0 } ?? -1
         for (index, customer) in customers.enumerated() {
-            if loadTime >= world.scenario[.loadMilliseconds] * index / (2 * customers.count) {
+            if loadTime >= world.scenario[.loadMilliseconds] * index / customers.count {
                 customer.join()
             }
             customer.act(&random, &journal)
