@@ -301,7 +301,7 @@ struct ReplicaTests {
         case .limits(let one): return has(one.session.clientID) ? command : nil
         case .forgetSources(let one): return has(one.session.clientID) ? command : nil
         case .defineStream, .purgeStream, .feed, .declareGroup, .delay, .cancelDelayed, .audit,
-            .markStreamLoss, .keepReplays, .groupRemove, .eraseStream, .purge, .withdraw:
+            .markStreamLoss, .keepReplays, .groupRemove, .eraseStream, .purge, .withdraw, .finish:
             return nil
         case .handOver(let one): return has(one.session.clientID) ? command : nil
         case .pageIn(let one): return has(one.session.clientID) ? command : nil
