@@ -28,6 +28,7 @@ struct ProbeRounds {
     /// The attempts that remain in a round.
     private struct Round {
         var oldest = 0..<1
+        var newTenants = SenderSurvey.manySenders
         var newPublishers = SenderSurvey.manySenders
         var knownPublishers = SenderSurvey.manySenders
         var batches = 0
@@ -68,7 +69,7 @@ struct ProbeRounds {
     init(isRefusalLasting: Bool, _ overtaking: Overtaking) {
         self.overtaking = overtaking
         round = Round(
-            oldest: 0..<0, newPublishers: 0, knownPublishers: 0,
+            oldest: 0..<0, newTenants: 0, newPublishers: 0, knownPublishers: 0,
             batches: isRefusalLasting ? Self.firstBatchesIfLasting : Self.firstBatches)
     }
 
@@ -95,7 +96,8 @@ struct ProbeRounds {
         if let probe = continueRound(waiting, held: held, now: now) { return probe }
         survey.update(waiting, held: held)
         let isUrgent =
-            survey.ofNewPublishers.isUrgent || survey.ofKnownPublishers.isUrgent
+            survey.ofNewTenants.isUrgent || survey.ofNewPublishers.isUrgent
+            || survey.ofKnownPublishers.isUrgent
             || mayOvertake && held < waiting.count(before: survey.urgentEnd)
         guard isUrgent, !mustPause else {
             round = nil
@@ -136,6 +138,10 @@ struct ProbeRounds {
             if maySend(offset, of: waiting) { return .single(offset: offset) }
         }
         left.oldest = 0..<0
+        if left.newTenants > 0, let offset = survey.ofNewTenants.take(from: waiting) {
+            left.newTenants -= 1
+            return .single(offset: offset)
+        }
         while left.newPublishers > 0, let offset = survey.ofNewPublishers.take(from: waiting) {
             guard maySend(offset, of: waiting) else { continue }
             left.newPublishers -= 1

@@ -1,3 +1,4 @@
+import Policy
 import Sinks
 
 /// Finds the waiting messages that show best whether a destination refuses everybody: the first of
@@ -46,6 +47,10 @@ struct SenderSurvey {
     private var publishers: Set<TenantScoped> = []
     /// Messages before this sequence number have been seen.
     private var end: UInt64 = 0
+    /// In a sink for all tenants, so that one tenant with many devices cannot hide the others.
+    var ofNewTenants = Probes()
+    private var tenants: Set<TenantName> = []
+    private var tenantsEnd: UInt64 = 0
     /// Two lists, so that one device with thousands of topics cannot hide the other devices.
     var ofNewPublishers = Probes()
     var ofKnownPublishers = Probes()
@@ -53,11 +58,25 @@ struct SenderSurvey {
     /// sequence number include the first few of them.
     private(set) var urgentEnd: UInt64 = 0
 
-    var isExhausted: Bool { ofNewPublishers.isExhausted && ofKnownPublishers.isExhausted }
+    var isExhausted: Bool {
+        ofNewTenants.isExhausted && ofNewPublishers.isExhausted && ofKnownPublishers.isExhausted
+    }
     var counts: (topics: Int, publishers: Int) { (topics.count, publishers.count) }
+
+    private mutating func findTenants(in waiting: WaitingMessages) {
+        for offset in waiting.count(before: tenantsEnd)..<waiting.count {
+            guard let tenant = waiting[offset].id.tenant else { return }
+            let sequence = waiting.sequence(at: offset)
+            tenantsEnd = sequence + 1
+            if tenants.insert(tenant).inserted, waiting[note: offset].refusal == nil {
+                ofNewTenants.append(sequence)
+            }
+        }
+    }
 
     /// Looks at the messages that have arrived since the last call.
     mutating func update(_ waiting: WaitingMessages, held: Int) {
+        findTenants(in: waiting)
         for offset in waiting.count(before: end)..<waiting.count {
             guard publishers.count <= Self.probesMax else { return }
             let sequence = waiting.sequence(at: offset)

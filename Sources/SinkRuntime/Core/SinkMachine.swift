@@ -1,4 +1,5 @@
 import Base
+import Policy
 import Queues
 import Sinks
 
@@ -52,6 +53,7 @@ package struct SinkMachine {
     /// Whether `cutoff` has dropped a message since the last `storeDrops`.
     private var hasUnstoredDrops = false
     private var counts = SinkCounts()
+    private var refusedTenants: [TenantName] = []
     package private(set) var backoff: Backoff
     /// Set while a handover withholds all later messages until the waiting ones are finished.
     var isFinishingSource = false
@@ -289,6 +291,12 @@ package struct SinkMachine {
     /// What has happened since the last call.
     package mutating func takeCounts() -> SinkCounts { exchange(&counts, with: SinkCounts()) }
 
+    /// In a sink for all tenants, the tenant of each refusal. It returns none while letters are
+    /// not stored, because withdrawing those would send their messages again.
+    package mutating func takeRefusedTenants() -> [TenantName] {
+        letters.isEmpty ? exchange(&refusedTenants, with: []) : []
+    }
+
     /// Finishes, sets aside or holds each message that the destination has handled.
     private mutating func settle(_ offsets: Range<Int>, _ result: SendResult, now: Instant) {
         let rejections = Dictionary(result.rejections.map { (sentOffset + $0.offset, $0) }) {
@@ -310,6 +318,7 @@ package struct SinkMachine {
                 done.append(offset)
                 continue
             }
+            if let tenant = waiting[offset].id.tenant { refusedTenants.append(tenant) }
             if refusals.holds(rejection, at: offset, in: waiting, now: now) {
                 waiting.setRefusal(rejection.reason, at: offset)
                 held.append(waiting.sequence(at: offset))

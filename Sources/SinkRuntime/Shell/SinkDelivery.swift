@@ -92,6 +92,7 @@ final class SinkDelivery {
         let clock = run.environment.clock
         let wallTime = clock.plausible(run.environment.node.wallTime(), at: now)
         let clusterTime = clock.clusterTime(at: now)
+        rotation?.recordRefusals(of: machine.takeRefusedTenants(), isSearching: machine.isSearching)
         var hasRead = false
         try reader.read { entry, receipt in
             hasRead = true

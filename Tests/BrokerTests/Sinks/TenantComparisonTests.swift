@@ -57,6 +57,30 @@ struct TenantComparisonTests {
         #expect(ofTwo == [3, 2])
     }
 
+    @Test("a tenant with many refused devices does not hide another from the search")
+    func search() throws {
+        var machine = try machine(tenants: [])
+        for number in UInt64(1)...400 {
+            var message = SinkMessage(topic: Array("\(number)".utf8), payload: [])
+            message.clientID = message.topic
+            message.id.tenant = TenantName(number < 400 ? "bad" : "good")
+            machine.add(message, QueueReceipt(sequence: number, byteCount: 1), now: .zero)
+        }
+        var isFound = false
+        for _ in 0..<40 where !isFound {
+            switch machine.next(now: .zero, wallTime: .zero) {
+            case .send(let batch):
+                isFound = batch.first?.id.tenant?.text == "good"
+                let refusal = SendResult(handled: 0, failure: ConnectorFailure(.message, "bad"))
+                machine.sent(batch.count, refusal, now: .zero)
+            case .deadLetter(let letters):
+                machine.stored(letters.map { _ in true }, failure: nil, now: .zero)
+            case .wait, .dryRun, .storeDrops: break
+            }
+        }
+        #expect(isFound)
+    }
+
     @Test("a withdrawn message is neither sent nor finished")
     func withdrawal() throws {
         var machine = try machine(tenants: ["a", "b", "a"])

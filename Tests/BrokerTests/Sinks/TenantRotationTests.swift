@@ -157,6 +157,30 @@ struct TenantRotationTests {
         #expect(sent.prefix(2 * 400 + 1).contains(tenants[7]))
     }
 
+    @Test("a tenant whose messages are refused holds few of them in front of another's")
+    func refusals() {
+        var model = ModelRotation(window: 4_000)
+        model.publish(1_000, in: tenants[0])
+        model.read()
+        for _ in 0..<10 { model.rotation.recordRefusal(of: tenants[0]) }
+        model.dropWithdrawn()
+        #expect(model.held.count == 1_000, "nobody else waits")
+        model.publish(1, in: tenants[1])
+        model.read()
+        model.rotation.recordRefusal(of: tenants[0])
+        model.dropWithdrawn()
+        #expect(model.held.map(\.tenant) == [tenants[1]])
+        model.read()
+        #expect(model.heldCount(of: tenants[0]) == TenantRotation.allowanceMin)
+        _ = model.finish(.max)
+        model.acknowledge()
+        model.read()
+        #expect(model.held.count == 2 * TenantRotation.allowanceMin, "it recovers")
+        model.rotation.isSearching = true
+        model.read()
+        #expect(model.held.count == 1_000 - TenantRotation.allowanceMin)
+    }
+
     @Test("a tenant that is passed over keeps its messages, and holds up no other")
     func passedOver() {
         var model = ModelRotation(window: 40)

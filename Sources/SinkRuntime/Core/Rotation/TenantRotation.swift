@@ -14,6 +14,9 @@ import Policy
 /// - The held and the requested messages fit into `window`, besides the last one of each fetch.
 /// - One tenant has at most half of the window, including what awaits its acknowledgement.
 /// - A tenant has at most one fetch and one acknowledgement in flight.
+///
+/// Each refused message costs several requests, for which all later messages wait. A refusal
+/// therefore halves its tenant's *allowance* of held messages, and each finished message adds one.
 package struct TenantRotation {
     package typealias Amount = ReaderCredit.Amount
 
@@ -54,6 +57,7 @@ package struct TenantRotation {
         var isWithdrawn = false
 
         var hasUnread: Bool { cursor < newest && !isWithdrawn }
+        var hasMessages: Bool { hasUnread || held.messages > 0 }
         var isUnused: Bool { held.messages == 0 && fetch == nil && !isAcknowledging }
     }
 
@@ -63,7 +67,14 @@ package struct TenantRotation {
     /// However many tenants wait, a turn takes this many messages, so that fetches stay few.
     package static let turnMessagesMin = 16
 
+    /// An allowance ends when it reaches the maximum, beyond which no queue is read anyway.
+    package static let allowanceMin = 8
+    private static let allowanceMax = InboxLimits.residentEntriesFetched
+
     package var window: Amount
+    /// Suspends the allowances. Only a later message can show that the destination works.
+    package var isSearching = false
+    private var allowances: [TenantName: Int] = [:]
     private var queues: [TenantName: Queue] = [:]
     /// The tenants that wait for a fetch, and those that wait to acknowledge.
     private var line: ArraySlice<QueueID> = []
@@ -158,8 +169,10 @@ package struct TenantRotation {
     }
 
     private func room(for queue: Queue) -> Amount {
-        (
-            max(window.messages / 2, 1) - queue.held.messages - queue.finished.count,
+        let share = max(window.messages / 2, 1) - queue.finished.count
+        let allowance = isSearching ? nil : allowances[queue.id.tenant]
+        return (
+            min(share, allowance ?? .max) - queue.held.messages,
             max(window.bytes / 2, 1) - queue.held.bytes
         )
     }
@@ -203,6 +216,9 @@ package struct TenantRotation {
         else { return }
         add((-1, -receipt.byteCount), to: &queue)
         queue.finished.append(sequence)
+        if let allowance = allowances[tenant] {
+            allowances[tenant] = allowance < Self.allowanceMax ? allowance + 1 : nil
+        }
         keep(queue)
     }
 
@@ -240,6 +256,21 @@ package struct TenantRotation {
         }
         queue.isWithdrawn = true
         keep(queue)
+    }
+
+    /// Notes that the destination has refused a message. A tenant that holds far more than the
+    /// smallest allowance is withdrawn if one with few refusals waits. Returns whether it is.
+    @discardableResult
+    package mutating func recordRefusal(of tenant: TenantName) -> Bool {
+        let allowance = max((allowances[tenant] ?? Self.allowanceMax) / 2, Self.allowanceMin)
+        allowances[tenant] = allowance
+        let most = 2 * Self.allowanceMin
+        guard !isSearching, allowance == Self.allowanceMin, let queue = queues[tenant],
+            queue.held.messages > most,
+            queues.contains(where: { allowances[$0.key] ?? .max > most && $0.value.hasMessages })
+        else { return false }
+        withdraw(queue.id)
+        return true
     }
 
     /// Forgets a queue that no longer exists, with all that was read from it.

@@ -76,6 +76,13 @@ final class RotatingReader: PartitionReader {
         for receipt in receipts { rotation.finish(receipt) }
     }
 
+    /// Limits the tenants whose messages the destination refuses; see `TenantRotation`.
+    func recordRefusals(of tenants: [TenantName], isSearching: Bool) {
+        if isSearching, !rotation.isSearching { pace.request() }
+        rotation.isSearching = isSearching
+        for tenant in tenants where rotation.recordRefusal(of: tenant) { pace.request() }
+    }
+
     /// The receipts of the messages that were passed on, and must no longer be sent.
     func takeWithdrawn() -> Set<UInt64> { rotation.takeWithdrawn() }
 
