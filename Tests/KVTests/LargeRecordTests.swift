@@ -17,8 +17,8 @@ struct LargeRecordTests {
         var failed: [Int] = []
         var requestedBytes = 0
 
-        init() {
-            memory.setLimit(32_000)
+        init(limit: Int = 32_000) {
+            memory.setLimit(limit)
             near.large = memory
             for item in 1...2 {
                 let range = RangeID(store: .inbox, number: 1)
@@ -64,6 +64,14 @@ struct LargeRecordTests {
         pair.fetched = []
         pair.run(20)
         #expect(pair.fetched.map(\.item) == [2] && pair.failed.isEmpty)
+    }
+
+    @Test("latency does not keep the window small, and one window spans several records")
+    func fetchesAhead() {
+        let pair = Pair(limit: 64 << 20)
+        // Windows of 8, 16, 32 and 64 KiB cover both records.
+        pair.run(4)
+        #expect(pair.fetched.map(\.item) == [1, 2] && pair.requestedBytes == 2 * Self.bytes.count)
     }
 
     @Test("lost parts are requested again")

@@ -130,6 +130,7 @@ extension ConsensusMachine {
     /// Closes a group. Its pending writes have no further effect.
     func close(_ group: RangeGroup) {
         group.isClosed = true
+        group.held = HeldAppends()
         groups[group.range] = nil
         logByteCount -= group.log.byteCount
         resumeMove(of: group)

@@ -9,7 +9,7 @@ package protocol LogPort: AnyObject {
     func write(_ batch: LogBatch)
     /// How far the log has been synced.
     var syncedMark: LogMark { get }
-    /// Reads bytes of a large entry for a node. `ConsensusMachine.completeLogRead` follows.
+    /// Reads bytes of a large entry for a node. `completeLogRead` follows, in the same order.
     func read(_ place: LogPlace, for node: NodeID)
 }
 

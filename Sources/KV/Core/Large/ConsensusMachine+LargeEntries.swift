@@ -56,14 +56,17 @@ extension ConsensusMachine {
 
     /// Takes the result of `LogPort.read`. The follower verifies the bytes.
     package func completeLogRead(_ bytes: [UInt8]?, for node: NodeID) {
-        guard let wanted = large.endRead(for: node) else { return }
-        guard node != address.node else { return restoreBody(wanted.name, from: bytes) }
         let follower = WorkerAddress(node: node, worker: .consensus)
-        guard let bytes else {
-            return wanted.respond(with: nil, to: follower, isLocal: false, sendBuffer)
-        }
-        bytes.withUnsafeBytes {
-            wanted.respond(withBytes: $0, at: wanted.offset, to: follower, sendBuffer)
+        for (wanted, bytes) in large.endRead(for: node, bytes: bytes) {
+            if node == address.node {
+                restoreBody(wanted.name, from: bytes)
+            } else if let bytes {
+                bytes.withUnsafeBytes {
+                    wanted.respond(withBytes: $0, at: wanted.offset, to: follower, sendBuffer)
+                }
+            } else {
+                wanted.respond(with: nil, to: follower, isLocal: false, sendBuffer)
+            }
         }
     }
 
@@ -77,16 +80,16 @@ extension ConsensusMachine {
             group.held.append(append)
             return releaseAppends(of: group, from: leader)
         }
-        if first.term == append.term { group.held.append(append) }
+        guard first.term == append.term else { return }
+        group.held.append(append)
+        if append.entries.contains(where: \.mayBeStub) { fetchBodies(of: group, from: leader) }
     }
 
-    /// Passes the held entries to Raft, up to the next one whose body is missing. `fetched` is the
-    /// entry whose body has just arrived.
-    private func releaseAppends(
-        of group: RangeGroup, from leader: WorkerAddress, fetched: EntryID? = nil
-    ) {
+    /// Passes the held entries to Raft, up to the next one whose body is missing.
+    private func releaseAppends(of group: RangeGroup, from leader: WorkerAddress) {
+        var inserted: EntryID?
         while !group.isClosed, var append = group.held.takeFirst() {
-            guard let position = firstMissing(in: append, group, fetched: fetched) else {
+            guard let position = firstMissing(in: append, group, besides: inserted) else {
                 step(append, group)
                 continue
             }
@@ -98,65 +101,90 @@ extension ConsensusMachine {
                 (rest.index, rest.logTerm) = (last.index, last.term)
             }
             step(append, group)
-            guard fetch(firstOf: rest, group, from: leader) else { continue }
-            return group.held.prepend(rest)
+            guard wouldAccept(rest, group) else { continue }
+            group.held.prepend(rest)
+            guard insertBody(of: rest.entries[0], group) else {
+                return fetchBodies(of: group, from: leader)
+            }
+            inserted = rest.entries[0].id
         }
+        stopFetching(group)
     }
 
     /// The position of the first stub that Raft would append without its body.
-    private func firstMissing(in append: RaftMessage, _ group: RangeGroup, fetched: EntryID?)
+    private func firstMissing(in append: RaftMessage, _ group: RangeGroup, besides: EntryID?)
         -> Int?
     {
         guard append.index >= group.node.committedIndex,
             let new = append.entries.firstIndex(where: { !group.node.contains($0.id) })
         else { return nil }
         return append.entries[new...].firstIndex {
-            $0.stub != nil && ($0.id != fetched || group.bodies[$0.id]?.record == nil)
+            $0.stub != nil && ($0.id != besides || group.bodies[$0.id]?.record == nil)
         }
     }
 
-    /// Returns false if Raft would not accept the append.
-    private func fetch(firstOf append: RaftMessage, _ group: RangeGroup, from leader: WorkerAddress)
-        -> Bool
-    {
-        let entry = append.entries[0]
-        guard !group.isClosed, group.node.term == append.term, entry.index == append.index &+ 1,
-            group.node.contains(EntryID(term: append.logTerm, index: append.index)),
-            let stub = entry.stub
+    private func wouldAccept(_ append: RaftMessage, _ group: RangeGroup) -> Bool {
+        !group.isClosed && group.node.term == append.term
+            && append.entries[0].index == append.index &+ 1
+            && group.node.contains(EntryID(term: append.logTerm, index: append.index))
+    }
+
+    /// Returns false if the body has not arrived.
+    private func insertBody(of entry: RaftEntry, _ group: RangeGroup) -> Bool {
+        guard let stub = entry.stub,
+            let record = group.held.fetched.removeValue(forKey: entry.index)
         else { return false }
-        let name = LargeName(.entry, range: group.range, era: entry.term, number: entry.index)
-        return large.intake.add(
-            .init(name, from: leader, size: stub.entryBytes, item: ()), now: lastTurn)
+        group.held.requested.remove(entry.index)
+        // The body replaces that of an entry at its index, which Raft must not write later.
+        settle(group)
+        group.bodies.insert(EntryBodies.Body(id: entry.id, stub: stub, record: record))
+        large.addResident(group)
+        return true
+    }
+
+    private func fetchBodies(of group: RangeGroup, from leader: WorkerAddress) {
+        let stubs = group.held.nextStubs
+        guard let first = stubs.first else { return }
+        // Later bodies must not hold the memory for which this one waits.
+        if !group.held.requested.contains(first.index) { cancelRequests(of: group) }
+        for entry in stubs where !group.held.requested.contains(entry.index) {
+            let name = LargeName(.entry, range: group.range, era: entry.term, number: entry.index)
+            let size = entry.stub?.entryBytes ?? 0
+            guard large.intake.add(.init(name, from: leader, size: size, item: ()), now: lastTurn)
+            else { break }
+            group.held.requested.insert(entry.index)
+        }
+        if group.held.requested.isEmpty { stopFetching(group) }
+    }
+
+    private func cancelRequests(of group: RangeGroup) {
+        guard !group.held.requested.isEmpty else { return }
+        (group.held.requested, group.held.fetched) = ([], [:])
+        large.intake.remove { $0.name.range == group.range }
     }
 
     private func stopFetching(_ group: RangeGroup) {
-        guard !group.held.isEmpty else { return }
+        cancelRequests(of: group)
         group.held = HeldAppends()
-        large.intake.remove { $0.name.range == group.range }
     }
 
     func receiveEntryPart(_ body: RawSpan, from leader: WorkerAddress) throws(ByteShortage) {
         guard
             let (offer, record) = try large.intake.receivePart(
                 body, from: leader, sendBuffer, now: lastTurn),
-            let group = groups[offer.name.range], let entry = group.held.first?.entries.first,
-            entry.id == EntryID(term: offer.name.era, index: offer.name.number)
+            let group = groups[offer.name.range], group.held.requested.contains(offer.name.number)
         else { return }
-        guard let record, group.held.first?.term == group.node.term else {
-            return stopFetching(group)
-        }
-        guard let stub = record.withBytes(EntryStub.init(entry:)), stub == entry.stub else {
+        let id = EntryID(term: offer.name.era, index: offer.name.number)
+        guard let record, group.held.first?.term == group.node.term,
+            let entry = group.held.nextStubs.first(where: { $0.id == id })
+        else { return stopFetching(group) }
+        guard record.withBytes(EntryStub.init(entry:)) == entry.stub else {
             stopFetching(group)
             throw ByteShortage()
         }
         CoverageMark.largeEntryFetched.reach()
-        if !group.node.contains(entry.id), entry.index > group.node.committedIndex {
-            // The body replaces that of an entry at its index, which Raft must not write later.
-            settle(group)
-            group.bodies.insert(EntryBodies.Body(id: entry.id, stub: stub, record: record))
-            large.addResident(group)
-        }
-        releaseAppends(of: group, from: leader, fetched: entry.id)
+        group.held.fetched[id.index] = record
+        if group.held.first?.entries.first?.id == id { releaseAppends(of: group, from: leader) }
     }
 
     // MARK: Memory and disk
@@ -228,9 +256,8 @@ extension ConsensusMachine {
         }
         large.removeFormerResidents()
         guard large.intake.nextDeadline <= lastTurn else { return }
-        large.intake.remove { offer in
-            guard let group = groups[offer.name.range] else { return true }
-            return group.held.first?.entries.first?.index != offer.name.number
+        large.intake.remove {
+            groups[$0.name.range]?.held.requested.contains($0.name.number) != true
         }
         for offer in large.intake.advance(sendBuffer, now: lastTurn) {
             groups[offer.name.range]?.held = HeldAppends()

@@ -9,9 +9,9 @@ import Base
 ///     <--------- largeWanted (a window) once the record is allocated
 ///     largePart, largePart, ... ----->  and so on, until the record is complete
 /// ```
-/// A source has one window in transit at most, which takes its link only a moment. Other frames
-/// therefore never wait for a record. The source keeps no state, and any frame may be lost or
-/// repeated. The records of one source complete in the order of their offers.
+/// A source has one window in transit at most, which may span several records. Its size follows the
+/// link's bandwidth, so other frames wait only a moment. The source keeps no state, and any frame
+/// may be lost or repeated. The records of one source get memory in the order of their offers.
 ///
 /// Owned by one loop, which must call `advance` by `nextDeadline`. Bounded by `offersMax`.
 package struct LargeIntake<Item> {
@@ -42,9 +42,19 @@ package struct LargeIntake<Item> {
         var record: LargeRecord?
         var received = 0
         var windowEnd = 0
-        /// When the last `LargeWanted` was sent, and when the transfer began or last progressed.
+        /// When the last `LargeWanted` was sent.
         var askedAt: Instant
+
+        var isAwaited: Bool { received < windowEnd }
+    }
+
+    /// The request of one window from a source.
+    private struct Round {
+        let askedAt: Instant
+        /// When the source last sent a part, or was first asked.
         var heardAt: Instant
+        var firstPartAt: Instant?
+        let fillsWindow: Bool
     }
 
     package static var offersMax: Int { 4_096 }
@@ -54,7 +64,8 @@ package struct LargeIntake<Item> {
     private static var retryTime: Duration { .milliseconds(500) }
     /// A source that is silent for this long loses all of its offers.
     private static var silenceMax: Duration { .seconds(5) }
-    /// A window is doubled if it takes less than this, and halved if it takes four times as long.
+    /// A window is doubled if its parts arrive within this time, and halved if they take four
+    /// times as long. The time until the first part does not count, because that is latency.
     private static var windowTime: Duration { .milliseconds(50) }
     /// The sources whose windows are remembered.
     private static var windowsMax: Int { 1_024 }
@@ -63,6 +74,7 @@ package struct LargeIntake<Item> {
     private let node: NodeID
     /// In the order of their offers.
     private var transfers: [Transfer] = []
+    private var rounds: [WorkerAddress: Round] = [:]
     private var windows: [NodeID: Int] = [:]
     package private(set) var nextDeadline = Instant.distantFuture
 
@@ -80,7 +92,7 @@ package struct LargeIntake<Item> {
         guard transfers.count < Self.offersMax, offer.size > 0,
             offer.size <= RangeLimits.largeBytesMax
         else { return false }
-        transfers.append(Transfer(offer: offer, offeredAt: now, askedAt: now, heardAt: now))
+        transfers.append(Transfer(offer: offer, offeredAt: now, askedAt: now))
         nextDeadline = .zero
         return true
     }
@@ -106,62 +118,88 @@ package struct LargeIntake<Item> {
 
     /// Starts the transfers that fit, and repeats requests. Returns the offers that have failed.
     package mutating func advance(_ sendBuffer: SendBuffer, now: Instant) -> [Offer] {
-        let silent = transfers.filter { $0.record != nil && now >= $0.heardAt + Self.silenceMax }
-        let failed = remove { offer in silent.contains { $0.offer.source == offer.source } }
+        guard !transfers.isEmpty || !rounds.isEmpty else {
+            nextDeadline = .distantFuture
+            return []
+        }
+        let failed = remove { [rounds] offer in
+            rounds[offer.source].map { now >= $0.heardAt + Self.silenceMax } == true
+        }
+        rounds = rounds.filter { [transfers] in Self.awaits($0.key, transfers) }
         nextDeadline = transfers.isEmpty ? .distantFuture : now + Self.noticeInterval
         var sources: Set<WorkerAddress> = []
-        var hasRoom = true
         for position in transfers.indices {
-            let isNext = sources.insert(transfers[position].offer.source).inserted
-            if transfers[position].record != nil {
-                retryIfSilent(position, sendBuffer, now)
-                continue
-            }
-            if isNext, hasRoom {
-                hasRoom = begin(position, sendBuffer, now)
-                if hasRoom { continue }
-                nextDeadline = now + LargeMemory.pollInterval
-            }
-            if now >= transfers[position].askedAt + Self.noticeInterval {
+            let source = transfers[position].offer.source
+            if sources.insert(source).inserted { review(source, sendBuffer, now) }
+            let transfer = transfers[position]
+            if !transfer.isAwaited, now >= transfer.askedAt + Self.noticeInterval {
                 ask(position, for: 0, sendBuffer, now)
             }
         }
         return failed
     }
 
-    private mutating func begin(_ position: Int, _ sendBuffer: SendBuffer, _ now: Instant) -> Bool {
-        let offer = transfers[position].offer
-        guard
-            let record = sendBuffer.large?.allocate(
-                offer.headroom + offer.size, in: pool, waitingSince: transfers[position].offeredAt,
-                now: now)
-        else { return false }
-        transfers[position].record = record
-        transfers[position].heardAt = now
-        askForWindow(position, scaledBy: 1, sendBuffer, now)
-        return true
+    private static func awaits(_ source: WorkerAddress, _ transfers: [Transfer]) -> Bool {
+        transfers.contains { $0.isAwaited && $0.offer.source == source }
     }
 
-    private mutating func retryIfSilent(_ position: Int, _ sendBuffer: SendBuffer, _ now: Instant) {
-        let (askedAt, heardAt) = (transfers[position].askedAt, transfers[position].heardAt)
-        // Each repeat waits as long as all earlier ones together.
-        let pause = askedAt > heardAt ? max(askedAt - heardAt, Self.retryTime) : Self.retryTime
-        guard now >= max(askedAt, heardAt) + pause else { return }
-        askForWindow(position, scaledBy: 0.25, sendBuffer, now)
+    private mutating func review(_ source: WorkerAddress, _ sendBuffer: SendBuffer, _ now: Instant)
+    {
+        if let round = rounds[source] {
+            // Each repeat waits as long as all earlier ones together.
+            let silence = round.askedAt > round.heardAt ? round.askedAt - round.heardAt : .zero
+            guard now >= max(round.askedAt, round.heardAt) + max(silence, Self.retryTime) else {
+                return
+            }
+            scaleWindow(of: source, by: 0.5, sendBuffer)
+        }
+        beginRound(with: source, sendBuffer, now)
     }
 
-    private mutating func askForWindow(
-        _ position: Int, scaledBy factor: Double, _ sendBuffer: SendBuffer, _ now: Instant
+    /// Requests one window of a source's records, as far as they have memory.
+    private mutating func beginRound(
+        with source: WorkerAddress, _ sendBuffer: SendBuffer, _ now: Instant
     ) {
-        let source = transfers[position].offer.source.node
-        let missing = transfers[position].offer.size - transfers[position].received
-        guard source != node else { return ask(position, for: missing, sendBuffer, now) }
-        let first = sendBuffer.large?.bytesMin ?? LargeWanted.windowBytesMax
-        let scaled = Int(Double(windows[source] ?? first) * factor)
-        let window = min(max(scaled, first / 8, 1), LargeWanted.windowBytesMax)
+        var left = source.node == node ? .max : window(of: source, sendBuffer)
+        var hasRoom = true
+        for position in transfers.indices where transfers[position].offer.source == source {
+            let (offer, received) = (transfers[position].offer, transfers[position].received)
+            transfers[position].windowEnd = received
+            guard left > 0, hasRoom else { continue }
+            if transfers[position].record == nil {
+                transfers[position].record = sendBuffer.large?.allocate(
+                    offer.headroom + offer.size, in: pool,
+                    waitingSince: transfers[position].offeredAt, now: now)
+                hasRoom = transfers[position].record != nil
+            }
+            guard hasRoom else { continue }
+            let count = min(offer.size - received, left)
+            ask(position, for: count, sendBuffer, now)
+            left -= count
+        }
+        let heardAt = rounds[source]?.heardAt ?? now
+        if Self.awaits(source, transfers) {
+            rounds[source] = Round(askedAt: now, heardAt: heardAt, fillsWindow: left == 0)
+        } else {
+            rounds[source] = nil
+            nextDeadline = min(nextDeadline, now + LargeMemory.pollInterval)
+        }
+    }
+
+    private func window(of source: WorkerAddress, _ sendBuffer: SendBuffer) -> Int {
+        windows[source.node] ?? min(sendBuffer.largeBytesMin, LargeWanted.windowBytesMax)
+    }
+
+    private mutating func scaleWindow(
+        of source: WorkerAddress, by factor: Double, _ sendBuffer: SendBuffer
+    ) {
+        guard let memory = sendBuffer.large else { return }
+        // The copies of a window in the links are not charged.
+        let largest = max(memory.limit(of: pool) / 4, 4 * memory.bytesMin)
+        let scaled = Int(Double(window(of: source, sendBuffer)) * factor)
         if windows.count >= Self.windowsMax { windows = [:] }
-        windows[source] = window
-        ask(position, for: min(window, missing), sendBuffer, now)
+        windows[source.node] = min(
+            max(scaled, memory.bytesMin / 8, 1), largest, LargeWanted.windowBytesMax)
     }
 
     private mutating func ask(
@@ -220,22 +258,29 @@ package struct LargeIntake<Item> {
         UnsafeMutableRawBufferPointer(rebasing: room)
             .copyMemory(from: UnsafeRawBufferPointer(rebasing: bytes[(received - offset)...]))
         transfers[position].received = end
-        transfers[position].heardAt = now
+        rounds[offer.source]?.heardAt = now
+        if rounds[offer.source]?.firstPartAt == nil { rounds[offer.source]?.firstPartAt = now }
     }
 
     private mutating func finishWindow(_ position: Int, _ sendBuffer: SendBuffer, _ now: Instant)
         -> (offer: Offer, record: LargeRecord?)?
     {
-        let transfer = transfers[position]
-        guard transfer.record != nil, transfer.received >= transfer.windowEnd else { return nil }
-        guard transfer.received < transfer.offer.size else {
+        let (transfer, source) = (transfers[position], transfers[position].offer.source)
+        guard transfer.record != nil, !transfer.isAwaited else { return nil }
+        let isComplete = transfer.received == transfer.offer.size
+        if isComplete {
             transfers.remove(at: position)
-            nextDeadline = transfers.isEmpty ? .distantFuture : .zero
-            return (transfer.offer, transfer.record)
+            nextDeadline = .zero
         }
-        let time = now - transfer.askedAt
-        let factor = time < Self.windowTime ? 2 : time > Self.windowTime * 4 ? 0.5 : 1
-        askForWindow(position, scaledBy: factor, sendBuffer, now)
-        return nil
+        if !Self.awaits(source, transfers), let round = rounds.removeValue(forKey: source) {
+            let time = now - (round.firstPartAt ?? now)
+            if time > Self.windowTime * 4 {
+                scaleWindow(of: source, by: 0.5, sendBuffer)
+            } else if time < Self.windowTime, round.fillsWindow {
+                scaleWindow(of: source, by: 2, sendBuffer)
+            }
+            if !isComplete { beginRound(with: source, sendBuffer, now) }
+        }
+        return isComplete ? (transfer.offer, transfer.record) : nil
     }
 }

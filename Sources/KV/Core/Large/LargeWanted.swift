@@ -12,10 +12,11 @@ package struct LargeWanted: Equatable, Sendable, WireRecord {
     enum PartForm: UInt8 { case bytes, ticket, gone }
 
     /// The most bytes that are requested from another node at once.
-    static var windowBytesMax: Int { 1 << 20 }
+    static var windowBytesMax: Int { 4 << 20 }
     /// Each part shows the receiver that a slow link is alive.
     private static var partsPerWindow: Int { 8 }
     private static var partBytesMin: Int { 4 << 10 }
+    private static var partBytesMax: Int { 64 << 10 }
 
     package var name: LargeName
     package var offset: Int
@@ -57,7 +58,7 @@ package struct LargeWanted: Equatable, Sendable, WireRecord {
         _ sendBuffer: SendBuffer
     ) {
         let end = min(offset + count, start + bytes.count)
-        let step = max(count / Self.partsPerWindow, Self.partBytesMin)
+        let step = min(max(count / Self.partsPerWindow, Self.partBytesMin), Self.partBytesMax)
         for first in stride(from: max(offset, start), to: end, by: step) {
             let part = bytes[first - start..<min(first + step, end) - start]
             send(.bytes, at: first, to: receiver, sendBuffer) {

@@ -81,7 +81,7 @@ package final class NodeStore: RangeSource, Sendable {
     package let written: CompletionQueue<LogBatch>
     /// Parts of large entries for the cluster loop, by the node that wants them.
     let logParts: CompletionQueue<[UInt8]?>
-    /// Reads large entries back from the log. Each replica and each node has one job at most.
+    /// Reads large entries back from the log. Each replica and each node has a few jobs.
     let logReader: BlockingPool
     let snapshotResponses: CompletionQueue<SnapshotResponse>
     /// The newest node addresses, while the job that saves them is queued.
