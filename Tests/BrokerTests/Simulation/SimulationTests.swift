@@ -37,7 +37,7 @@ struct SimulationTests {
         arguments: [
             ("quiet", 95), ("flood", 95), ("wills", 95), ("groups", 95), ("delayed", 90),
             ("sinks", 85), ("order", 80), ("sessions", 50), ("fleet", 40), ("streams", 27),
-            ("direct", 95), ("backlogs", 80), ("platform", 70),
+            ("direct", 95), ("backlogs", 80), ("platform", 85),
         ])
     func owed(workload: String, percentMin: Int) throws {
         var owed = OwedShares()
