@@ -140,18 +140,26 @@ final class HTTPSink: SinkConnector {
         // A firewall responds with 403 to content that it dislikes, and a proxy with 502 to a
         // request that makes its server crash.
         case 401, 403:
-            throw ConnectorFailure(
+            var failure = ConnectorFailure(
                 .configuration, start + "; check http.tokenFile, basicAuthFile or headersFile",
                 suspect: response.status == 403 ? .content : nil)
+            failure.concernsTenant = destination.addressesTenant
+            throw failure
         case 408, 423, 425, 429, 500...:
             let seconds = min(response.retryAfterSeconds, Self.retryAfterSecondsMax)
             var failure = ConnectorFailure(
                 .temporary, start, retryAfter: seconds > 0 ? .seconds(seconds) : nil,
                 suspect: [408: .size, 504: .size, 500: .content, 502: .content][response.status])
             failure.isHandlerError = response.status == 500 && seconds == 0
+            // The other two need the partition's search, or smaller batches.
+            failure.concernsTenant =
+                destination.addressesTenant && !failure.isHandlerError && failure.suspect != .size
             throw failure
         default:
-            throw ConnectorFailure(.configuration, start + "; check http.url, method and headers")
+            var failure = ConnectorFailure(
+                .configuration, start + "; check http.url, method and headers")
+            failure.concernsTenant = destination.addressesTenant
+            throw failure
         }
     }
 }

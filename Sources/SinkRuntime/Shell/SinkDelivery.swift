@@ -61,9 +61,12 @@ final class SinkDelivery {
             seed: run.channel.runtime.randomNumber())
     }
 
-    var failure: ConnectorFailure? { machine.backoff.failure ?? gate?.failure }
+    var failure: ConnectorFailure? { machine.backoff.failure ?? gate?.failure ?? rotation?.failure }
 
-    func retryNow() { machine.retryNow() }
+    func retryNow() {
+        machine.retryNow()
+        rotation?.retryNow()
+    }
 
     func recordUnreachable() { machine.recordUnreachable(now: run.channel.now) }
 
@@ -148,7 +151,7 @@ final class SinkDelivery {
         case .send(let batch):
             let result = connector.send(batch)
             if result.handled > 0 { confirmedAt = run.channel.now }
-            machine.sent(batch.count, result, now: run.channel.now)
+            settle(batch, result)
         case .dryRun(let batch):
             let result = connector.dryRun(batch)
             machine.sent(batch.count, result, now: run.channel.now)
@@ -159,6 +162,30 @@ final class SinkDelivery {
             try reader.flush()
         }
         return .zero
+    }
+
+    /// A failure that concerns one tenant of many is kept from the machine, which would pause all.
+    private func settle(_ batch: ArraySlice<SinkMessage>, _ result: SendResult) {
+        let now = run.channel.now
+        rotation?.recordHandled(batch.prefix(result.handled))
+        guard let rotation, var failure = result.failure, failure.concernsTenant,
+            let failed = batch.dropFirst(result.handled).first, let tenant = failed.id.tenant
+        else { return machine.sent(batch.count, result, now: now) }
+        if result.handled > 0 {
+            let start = SendResult(
+                handled: result.handled, rejections: result.rejections,
+                wroteNothing: result.wroteNothing)
+            machine.sent(result.handled, start, now: now)
+        }
+        // Letters must be stored before their tenant is withdrawn. The request then fails again.
+        guard machine.letterReceipts.isEmpty else { return }
+        passOnFinished()
+        var counts = SinkCounts()
+        counts.retried = 1
+        run.account(counts)
+        failure.reason = failed.naming(tenantIn: failure.reason)
+        rotation.postpone(tenant, after: failure)
+        machine.withdraw(rotation.takeWithdrawn())
     }
 
     private func store(_ letters: [SinkMessage]) {

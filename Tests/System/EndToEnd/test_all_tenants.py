@@ -50,6 +50,18 @@ class DestinationTests(AllTenantsTest):
                               [(tenant, f"of {tenant}") for tenant in SENDERS])
         self.assertEqual(len({one["id"] for one in web.members()}), len(SENDERS))
 
+    def test_a_failing_url_of_one_tenant_holds_no_other(self) -> None:
+        statuses = {"/a": 403, "/a-b": 429}
+        web = running(self, Web(lambda request: statuses.get(request.path, 200)))
+        self.serve_all(http={"url": web.url + "/${tenant}"})
+        for tenant in TENANTS:
+            self.send(tenant, "1", "2", "3")
+        self.expect(backlog=6, delivered=3, deadLetters=0)
+        statuses.clear()
+        self.expect(backlog=0, delivered=9, deadLetters=0, state="running")
+        for tenant in TENANTS:
+            self.assertEqual([str(one["payload"]) for one in web.members() if one["tenant"] == tenant], ["1", "2", "3"])
+
     @unittest.skipUnless(destinations.INITDB, destinations.REMEDY)
     def test_postgresql_gets_a_column(self) -> None:
         self.cluster.write("postgres.secret", Postgres.password)

@@ -273,6 +273,12 @@ package struct TenantRotation {
         return true
     }
 
+    /// Withdraws a tenant after a failure. It begins again with one message, the possible cause.
+    package mutating func restart(_ tenant: TenantName) {
+        allowances[tenant] = 1
+        if let id = queue(of: tenant) { withdraw(id) }
+    }
+
     /// Forgets a queue that no longer exists, with all that was read from it.
     package mutating func recordGone(_ id: QueueID) {
         withdraw(id)

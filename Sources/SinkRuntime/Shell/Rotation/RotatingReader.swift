@@ -27,6 +27,7 @@ final class RotatingReader: PartitionReader {
     private var pace: ListingPace
     private var listing: BacklogListing
     private var letters: TenantLetters
+    private var retries = TenantRetries()
     private var fetches: OpenRequests<TenantRotation.Fetch>
     private var acknowledgements: OpenRequests<TenantRotation.Acknowledgement>
     private var ownerQuery: OpenRequests<Void>
@@ -74,6 +75,22 @@ final class RotatingReader: PartitionReader {
 
     func finish(_ receipts: [QueueReceipt]) {
         for receipt in receipts { rotation.finish(receipt) }
+    }
+
+    /// What keeps one of the tenants from being delivered, if anything.
+    var failure: ConnectorFailure? { retries.failure }
+
+    func retryNow() { retries = TenantRetries() }
+
+    /// Lets a tenant wait alone, after a failure that `concernsTenant`.
+    func postpone(_ tenant: TenantName, after failure: ConnectorFailure) {
+        retries.fail(tenant, failure, now: channel.now, seed: channel.runtime.randomNumber())
+        rotation.restart(tenant)
+    }
+
+    func recordHandled(_ messages: ArraySlice<SinkMessage>) {
+        guard !retries.isEmpty else { return }
+        for case let tenant? in messages.lazy.map(\.id.tenant) { retries.succeed(tenant) }
     }
 
     /// Limits the tenants whose messages the destination refuses; see `TenantRotation`.
@@ -134,6 +151,7 @@ final class RotatingReader: PartitionReader {
         guard now >= pace.dueAt, !isPaused else { return }
         if now >= ranges.due, let map = try? channel.call({ $0.status($1) }).map {
             let buckets = map[.inbox].map { InboxKeys.buckets(in: $0.bounds) }
+            retries.forgetOld(now: now)
             ranges = (Self.covering(buckets), now + SinkLimits.reviewInterval)
         }
         pace.recordStart(ranges: ranges.buckets.count, now: now)
@@ -185,6 +203,7 @@ final class RotatingReader: PartitionReader {
         func isPassedOver(_ tenant: TenantName) -> Bool {
             letters.passesOver(tenant, now: now) || configuration.isPurging(tenant)
                 || doubts.queues.contains { $0.tenant == tenant }
+                || retries.isWaiting(tenant, now: now)
                 || listing.isSilent(run.record.queue(of: tenant))
         }
         while let fetch = rotation.nextFetch(isPassedOver: isPassedOver) {

@@ -29,6 +29,8 @@ package struct ConnectorFailure: Error, Equatable, Sendable, CustomStringConvert
     /// Whether the destination's own code has failed, as with status 500. An outage does that, but
     /// so does a handler that cannot parse one message.
     package var isHandlerError = false
+    /// Whether the request went to an address of its tenant's own, so that others may still work.
+    package var concernsTenant = false
 
     package init(
         _ kind: Kind, _ reason: String, retryAfter: Duration? = nil, suspect: Suspect? = nil

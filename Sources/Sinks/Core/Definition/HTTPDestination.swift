@@ -111,6 +111,11 @@ package struct HTTPDestination: Sendable {
 
     mutating func followRelease6() { body = bodyOfRelease6 ?? body }
 
+    /// Whether the URL or a header names the tenant, so that no request mixes tenants.
+    package var addressesTenant: Bool {
+        url.showsTenant || headers.contains { $0.value.showsTenant }
+    }
+
     /// Whether the URL or a header depends on the message.
     package var hasVaryingTarget: Bool {
         !url.isConstant || headers.contains { !$0.value.isConstant }
