@@ -516,6 +516,14 @@ declare namespace API {
   interface Transfer {
     range: string; leader: number;
   }
+  interface UsageRow {
+    tenant: string; node: number; nodeName?: string; since: number; messagesIn: number;
+    messagesOut: number; bytesIn: number; bytesOut: number;
+  }
+  interface UsageRowPage {
+    items: Array<UsageRow>; cursor?: string; unreachableNodes?: Array<number>;
+    outdatedNodes?: Array<number>;
+  }
   interface User {
     name: string; tenant: string;
     algorithm: "scrypt" | "pbkdf2" | "scram" | "mosquitto" | "sha512" | "argon2id" | "bcrypt" | "salted" | "secret";
