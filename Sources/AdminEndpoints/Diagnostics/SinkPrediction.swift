@@ -93,8 +93,16 @@ enum SinkPrediction {
         }
         if status.deadLetters.messages > 0 {
             let target = sink.name + (sink.tenant == nil ? " --tenant \(tenant)" : "")
-            let text = "It has dead letters. See 'apus ctl sinks dead-letters \(target)'."
-            findings.append(Finding("sinkDeadLetters", .none, text))
+            let bytes = UInt64(clamping: status.deadLetters.bytes)
+            let isHeldUp =
+                sink.tenant == nil
+                && ConnectorDefinition.sink(sink).passesOverTenant(letterBytes: bytes)
+            let state =
+                isHeldUp
+                ? "The tenant's dead letters are full (deadLetters.queueBytes), so its messages "
+                    + "wait." : "It has dead letters."
+            let text = "\(state) See 'apus ctl sinks dead-letters \(target)'."
+            findings.append(Finding("sinkDeadLetters", isHeldUp ? .delays : .none, text))
         }
         return findings
     }

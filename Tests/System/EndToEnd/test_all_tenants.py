@@ -177,6 +177,16 @@ class OperationTests(AllTenantsTest):
         self.expect(backlog=0)
         self.assertCountEqual([payload for _, payload in web.messages()], ["x" * 600, "kept"])
 
+    def test_why_names_the_full_dead_letters_that_hold_a_tenant_up(self) -> None:
+        self.serve_all(republish={"tenant": "default", "topic": "${tenant}/${payload.to}"},
+                       deadLetters={"queueBytes": "1KiB"})
+        self.send("a", "x" * 1024)
+        self.send("a-b", "small")
+        self.expect(deadLetters=2)
+        why = ["why", "--sink", self.name, "--topic", "t/1", "--tenant"]
+        self.assertRegex(self.ctl(*why, "a"), r"(?s)^Later.*dead letters are full")
+        self.assertRegex(self.ctl(*why, "a-b"), r"(?s)^Yes.*It has dead letters")
+
     def test_no_route_shows_the_sink_to_a_tenant_or_lets_it_change_it(self) -> None:
         self.serve_with_letters("a", "default")
         self.ctl("sinks", "pause", self.name)

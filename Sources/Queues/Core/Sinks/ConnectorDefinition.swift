@@ -125,6 +125,13 @@ package enum ConnectorDefinition: Sendable {
         )
     }
 
+    /// Whether a sink for all tenants passes over a tenant whose dead letters have this size.
+    package func passesOverTenant(letterBytes: UInt64) -> Bool {
+        let limits = deadLetterLimits
+        return limits.policy == .backpressure && limits.bytesMax > 0
+            && letterBytes >= limits.bytesMax
+    }
+
     package var subscriptions: [StoredSubscription] {
         guard let sink, sink.source == nil, sink.tenant != nil else { return [] }
         return sink.topics.map { StoredSubscription(sinkFilter: $0, sink.whenFull) }

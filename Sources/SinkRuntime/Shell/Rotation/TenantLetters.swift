@@ -50,7 +50,8 @@ struct TenantLetters {
 
     mutating func receive(now: Instant) {
         var full: TenantName?
-        for letters in listing.takeListed() where letters.bytes >= limits.bytesMax {
+        for letters in listing.takeListed()
+        where run.definition.passesOverTenant(letterBytes: letters.bytes) {
             guard let tenant = letters.tenantName else { continue }
             passOver(tenant, until: now + Self.passTime, now: now)
             full = tenant
