@@ -192,7 +192,7 @@ extension AccessChecker {
         let names = services.port.restrictedNames(since: authorizations.rulesEpoch)
         authorizations.observe(rulesEpoch: epoch, for: slots, named: names)
         reviewQueueScreen(for: changed)
-        _ = services.forgetPurgedTenants()
+        if services.options.configurationStore != nil { _ = services.forgetPurgedTenants() }
     }
 
     /// Re-authorizes sessions after the rules have changed, some in each turn. Returns true if more

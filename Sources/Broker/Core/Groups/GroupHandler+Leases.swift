@@ -23,11 +23,10 @@ extension GroupHandler {
     /// Handles messages that a group's inbox has leased to a member on this worker.
     /// `attached` is the record of the only entry, if the frame lacks it.
     func receiveGroupPush(_ body: RawSpan, attached: [UInt8]? = nil) {
-        guard var push = body.withUnsafeBytes({ GroupPushMessage.decode($0) }) else {
+        guard let push = Self.decodePush(body, attached) else {
             services.metrics[.damagedFrames] &+= 1
             return
         }
-        if let attached, !push.entries.isEmpty { push.entries[0].record = attached }
         let member = SessionRef(token: push.connectionToken)
         if services.find(member) == nil { resendFinalCredit(push) }
         services.withSession(member) { session in
@@ -53,6 +52,14 @@ extension GroupHandler {
                 guard session.pointee.phase == .live else { return }
             }
         }
+    }
+
+    /// A function of its own, because a closure that captures a variable copies it for each use.
+    @inline(never)
+    private static func decodePush(_ body: RawSpan, _ attached: [UInt8]?) -> GroupPushMessage? {
+        var push = GroupPushMessage.decode(body.borrowedBytes)
+        if let attached, push?.entries.isEmpty == false { push?.entries[0].record = attached }
+        return push
     }
 
     /// Handles a push for a closed connection, whose final credit may have been lost. The final
