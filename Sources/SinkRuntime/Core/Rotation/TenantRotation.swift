@@ -18,6 +18,7 @@ import Policy
 /// Each refused message costs several requests, for which all later messages wait. A refusal
 /// therefore halves its tenant's *allowance* of held messages, and each finished message adds one.
 package struct TenantRotation {
+    /// A number of messages and their bytes.
     package typealias Amount = ReaderCredit.Amount
 
     /// One incarnation of a tenant's queue. The successor of a purged tenant has another.

@@ -37,13 +37,13 @@ package struct HTTPDestination: Sendable {
     package let signingSecret: SecretFolder.File?
     package let timeout: Duration
 
+    private static let fields = [
+        "url", "method", "format", "body", "headers", "tls", "proxy", "tokenFile",
+        "basicAuthFile", "headersFile", "secretFile", "timeout", "forEach", "syntax",
+    ]
+
     init(in sink: DefinitionReader) throws(DefinitionError) {
-        let reader = try sink.object(
-            "http",
-            [
-                "url", "method", "format", "body", "headers", "tls", "proxy", "tokenFile",
-                "basicAuthFile", "headersFile", "secretFile", "timeout", "forEach", "syntax",
-            ])
+        let reader = try sink.object("http", Self.fields)
         let target = try reader.required("url", example: "https://example.org/in") {
             text throws(DefinitionError) in try Self.url(text, mixesTenants: sink.hasAllTenants)
         }
