@@ -51,6 +51,7 @@ final class WorkerServices {
     let largeBytesMin: Int
     /// When the earliest timer of kind `largeRecords` fires.
     var largeReviewAt = Instant.distantFuture
+    var slowOffers = SlowOffers()
     var mailAllowance = MailAllowance()
     /// Keep-alive and write timeouts are deferred until this instant: after a stall of the loop,
     /// client packets may still be unread. See `WorkerLimits.stallGracePeriod`.

@@ -99,18 +99,14 @@ extension Worker {
         guard LargeName.kind(of: body) == .message, let wanted = try? LargeWanted(body) else {
             return client.receiveWanted(body, from: sender, sendBuffer, now: now)
         }
-        let name = wanted.name
-        let record = sendBuffer.offers.record(era: name.era, number: name.number, for: sender)
-        if let record, wanted.offset >= record.count {
-            return sendBuffer.offers.remove(name.number)
-        }
-        wanted.respond(with: record, to: sender, isLocal: sender.node == address.node, sendBuffer)
+        services.serve(wanted, to: sender)
     }
 
     /// A range may push to a node's process for a moment after this worker has learned of its end.
     @inline(__always)
     func dropOffersToLostNodes() {
-        guard sendBuffer.offers.count > 0 else { return }
+        guard sendBuffer.offers.count + services.slowOffers.count > 0 else { return }
+        services.slowOffers.removeAll { services.cluster.isLost($0) }
         sendBuffer.offers.removeAll { services.cluster.isLost($0) }
     }
 

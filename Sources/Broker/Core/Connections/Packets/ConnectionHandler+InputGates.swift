@@ -29,7 +29,9 @@ extension ConnectionHandler {
         // The fast paths for repeated packets charge no record.
         router.forgetPublisher()
         let now = services.now
-        let isAdmitted = services.largePackets.admit(session, size: size, nodeLoad.large, now: now)
+        let held = services.tenantsBehindSlowLinks
+        let isAdmitted = services.largePackets.admit(
+            session, size: size, nodeLoad.large, held: held, now: now)
         // A packet that passes needs the review only if it is refused, which is rare.
         let pause = isAdmitted ? WorkerLimits.memoryReviewInterval : LargeMemory.pollInterval
         services.reviewLargeRecords(by: now + pause)
@@ -101,7 +103,8 @@ extension ConnectionHandler {
     }
 
     func reviewLargePackets() {
-        let resumed = services.largePackets.review(nodeLoad.large, now: services.now) {
+        let held = services.tenantsBehindSlowLinks
+        let resumed = services.largePackets.review(nodeLoad.large, held: held, now: services.now) {
             services.find($0)?.pointee.pause.isPaused != false
         }
         if !services.largePackets.isEmpty {

@@ -1,4 +1,5 @@
 import Base
+import Policy
 
 /// Lets a complete large packet pass once the pool `uploads` of `LargeMemory` has room for it.
 ///
@@ -10,7 +11,7 @@ import Base
 /// worker. Tenants take turns.
 struct LargePacketGate {
     private var waiting = TenantRotation<SessionRef>()
-    private var sizes: [SessionRef: Int] = [:]
+    private var packets: [SessionRef: (size: Int, tenant: TenantSlot)] = [:]
     /// When the packet that is next became so. The loop that has waited longest goes first.
     private var waitingSince = Instant.zero
     /// The packets whose connections are about to be read again.
@@ -21,19 +22,20 @@ struct LargePacketGate {
     var isEmpty: Bool { waiting.isEmpty && cleared.isEmpty }
 
     /// Returns true if the packet may be handled. Otherwise its connection must pause until
-    /// `review` returns it. `review` must follow in both cases.
-    mutating func admit(_ session: SessionHandle, size: Int, _ memory: LargeMemory, now: Instant)
-        -> Bool
-    {
+    /// `review` returns it. `review` must follow in both cases. The tenants `held` must wait.
+    mutating func admit(
+        _ session: SessionHandle, size: Int, _ memory: LargeMemory, held: [TenantSlot], now: Instant
+    ) -> Bool {
         current = nil
         if let index = cleared.firstIndex(where: { $0.session == session.ref }) {
             current = cleared.remove(at: index).admission
-        } else if waiting.isEmpty {
+        } else if waiting.isEmpty, !held.contains(session.pointee.tenant) {
             waitingSince = now
             current = memory.reserve(size, in: .uploads, waitingSince: now, now: now)
         }
-        if current == nil, sizes.updateValue(size, forKey: session.ref) == nil {
-            waiting.append(session.ref, for: session.pointee.tenant)
+        let tenant = session.pointee.tenant
+        if current == nil, packets.updateValue((size, tenant), forKey: session.ref) == nil {
+            waiting.append(session.ref, for: tenant)
         }
         return current != nil
     }
@@ -43,34 +45,34 @@ struct LargePacketGate {
 
     /// Returns the connections whose packets fit now. One that is still paused for another reason
     /// loses its place, because its client could keep it for any time.
-    mutating func review(_ memory: LargeMemory, now: Instant, isPaused: (SessionRef) -> Bool)
-        -> [SessionRef]
-    {
+    mutating func review(
+        _ memory: LargeMemory, held: [TenantSlot], now: Instant, isPaused: (SessionRef) -> Bool
+    ) -> [SessionRef] {
         current = nil
         cleared.removeAll { isPaused($0.session) }
-        waiting.dropOldest { [sizes] in sizes[$0] == nil }
         var resumed: [SessionRef] = []
-        while let next = waiting.oldestElements.first {
-            if let size = sizes[next] {
-                guard
-                    let admission = memory.reserve(
-                        size, in: .uploads, waitingSince: waitingSince, now: now)
-                else { break }
-                sizes[next] = nil
-                cleared.append((next, admission))
-                resumed.append(next)
-                waitingSince = now
+        while true {
+            waiting.dropOldest { [packets] in packets[$0] == nil }
+            let first = waiting.oldestElements.first { next in
+                packets[next].map { !held.contains($0.tenant) } == true
             }
-            _ = waiting.next()
+            guard let next = first, let packet = packets[next],
+                let admission = memory.reserve(
+                    packet.size, in: .uploads, waitingSince: waitingSince, now: now)
+            else { return resumed }
+            packets[next] = nil
+            _ = waiting.next { $0 == packet.tenant }
+            cleared.append((next, admission))
+            resumed.append(next)
+            waitingSince = now
         }
-        return resumed
     }
 
     /// Drops the packet of a connection that has closed.
     @inline(__always)
     mutating func remove(_ session: SessionRef) {
         guard !isEmpty else { return }
-        sizes[session] = nil
+        packets[session] = nil
         cleared.removeAll { $0.session == session }
     }
 
@@ -78,6 +80,6 @@ struct LargePacketGate {
     var pausedConnections: [SessionRef] { waiting.all }
 
     func findLeftovers(_ findings: inout Findings) {
-        findings.expectNone(sizes.count + cleared.count, "large packets")
+        findings.expectNone(packets.count + cleared.count, "large packets")
     }
 }

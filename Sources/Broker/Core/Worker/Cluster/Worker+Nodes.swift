@@ -144,6 +144,7 @@ extension Worker {
     private func forgetRequests(to node: NodeID) {
         admin.peerLost(node)
         sendBuffer.offers.removeAll { $0 == node }
+        services.slowOffers.removeAll { $0 == node }
         router.forgetDeliveries(of: node)
     }
 }
