@@ -23,7 +23,11 @@ extension GroupHandler {
     /// Handles messages that a group's inbox has leased to a member on this worker.
     /// `attached` is the record of the only entry, if the frame lacks it.
     func receiveGroupPush(_ body: RawSpan, attached: [UInt8]? = nil) {
-        guard let push = Self.decodePush(body, attached) else {
+        let bytes = body.borrowedBytes
+        guard
+            let push = attached == nil
+                ? GroupPushMessage.decode(bytes) : Self.decodePush(bytes, attaching: attached)
+        else {
             services.metrics[.damagedFrames] &+= 1
             return
         }
@@ -54,11 +58,13 @@ extension GroupHandler {
         }
     }
 
-    /// A function of its own, because a closure that captures a variable copies it for each use.
+    /// Changing a push makes the compiler copy it, which one without an attachment must not pay.
     @inline(never)
-    private static func decodePush(_ body: RawSpan, _ attached: [UInt8]?) -> GroupPushMessage? {
-        var push = GroupPushMessage.decode(body.borrowedBytes)
-        if let attached, push?.entries.isEmpty == false { push?.entries[0].record = attached }
+    private static func decodePush(_ bytes: UnsafeRawBufferPointer, attaching record: [UInt8]?)
+        -> GroupPushMessage?
+    {
+        var push = GroupPushMessage.decode(bytes)
+        if let record, push?.entries.isEmpty == false { push?.entries[0].record = record }
         return push
     }
 
