@@ -47,55 +47,31 @@ uint32_t apus_crc32c_join(uint32_t first, uint32_t second, size_t count) {
 }
 
 #if defined(__x86_64__)
-#include <immintrin.h>
+// Below this size, joining three checksums costs more than it saves.
+#define CRC_THIRDS_BYTES_MIN (64 << 10)
 
-// Below this size, joining the checksums of four parts costs more than it saves.
-#define CRC_PARTS_BYTES_MIN (64 << 10)
-// The bytes that one step takes from each of the first three parts, and from the last.
-#define CRC_STEP_BYTES 16
-#define CRC_FOLD_BYTES 64
-
-// Works on four consecutive parts at once. The CRC instruction takes the first three, because it
-// has a latency of three cycles. Some CPUs cannot overlap it, so the multiplier takes the last: it
-// folds that part into 64 bytes with the same checksum.
-__attribute__((target("sse4.2,pclmul"), noinline)) static uint32_t crc_in_parts(
-    uint32_t crc, const uint8_t *bytes, size_t steps) {
-    size_t size = steps * CRC_STEP_BYTES;
-    const uint8_t *last = bytes + 3 * size;
-    // The halves of a lane move by 64 bytes, and 64 bits apart. A product is 33 bits too high.
-    const uint32_t x7 = 0x01000000u;
-    __m128i factors = _mm_set_epi64x(crc_multiply(crc_shift(CRC_FOLD_BYTES - 5), x7),
-                                     crc_multiply(crc_shift(CRC_FOLD_BYTES + 3), x7));
+// The instruction takes three cycles, but one can start in each. `third` is a multiple of 8.
+__attribute__((target("sse4.2"), noinline)) static uint32_t crc_in_thirds(
+    uint32_t crc, const uint8_t *bytes, size_t third) {
     uint64_t sums[3] = {crc, 0, 0};
-    __m128i lanes[4] = {0};
-    for (size_t step = 0; step < steps; step++, bytes += CRC_STEP_BYTES, last += CRC_FOLD_BYTES) {
-#pragma unroll
-        for (int index = 0; index < 6; index++) {
+    for (size_t offset = 0; offset < third; offset += 8) {
+        for (int part = 0; part < 3; part++) {
             uint64_t word;
-            memcpy(&word, bytes + index % 3 * size + index / 3 * 8, 8);
-            sums[index % 3] = _mm_crc32_u64(sums[index % 3], word);
-        }
-#pragma unroll
-        for (int lane = 0; lane < 4; lane++) {
-            lanes[lane] = _mm_clmulepi64_si128(lanes[lane], factors, 0x00)
-                          ^ _mm_clmulepi64_si128(lanes[lane], factors, 0x11)
-                          ^ _mm_loadu_si128((const __m128i *)(last + 16 * lane));
+            memcpy(&word, bytes + part * third + offset, 8);
+            sums[part] = __builtin_ia32_crc32di(sums[part], word);
         }
     }
-    uint8_t folded[CRC_FOLD_BYTES];
-    memcpy(folded, lanes, sizeof folded);
-    uint32_t shift = crc_shift(size);
+    uint32_t shift = crc_shift(third);
     crc = crc_multiply((uint32_t)sums[0], shift) ^ (uint32_t)sums[1];
-    crc = crc_multiply(crc, shift) ^ (uint32_t)sums[2];
-    return apus_crc32c_join(crc, crc_bytewise(0, folded, sizeof folded), steps * CRC_FOLD_BYTES);
+    return crc_multiply(crc, shift) ^ (uint32_t)sums[2];
 }
 
 __attribute__((target("sse4.2"))) static uint32_t crc_by_instruction(
     uint32_t crc, const uint8_t *bytes, size_t count) {
-    if (count >= CRC_PARTS_BYTES_MIN && __builtin_cpu_supports("pclmul")) {
-        size_t step = 3 * CRC_STEP_BYTES + CRC_FOLD_BYTES;
-        crc = crc_in_parts(crc, bytes, count / step);
-        return crc_bytewise(crc, bytes + count / step * step, count % step);
+    if (__builtin_expect(count >= CRC_THIRDS_BYTES_MIN, 0)) {
+        size_t third = count / 24 * 8;
+        crc = crc_in_thirds(crc, bytes, third);
+        return crc_bytewise(crc, bytes + 3 * third, count - 3 * third);
     }
     uint64_t wide = crc;
     for (; count >= 8; bytes += 8, count -= 8) {
