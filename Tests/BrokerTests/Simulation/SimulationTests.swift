@@ -67,6 +67,7 @@ struct SimulationTests {
         for seed: UInt64 in 1...12 {
             let words = [word, "directDeadline"]
             let drawn = try #require(ScenarioDraw.scenario(seed: seed, with: words))
+                .withoutPlatformAndLargeMessages
             // The gateway and the sensors are judged apart from the other publishers.
             let others = ["gatewayWindow", "sensors"].filter { !word.hasPrefix($0) }
             let lines = drawn.description.split(separator: "\n").filter {

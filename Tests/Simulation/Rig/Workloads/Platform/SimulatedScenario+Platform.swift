@@ -76,6 +76,17 @@ extension SimulatedScenario {
         if random.chance(percent: percent) { workloads.append(.idle) }
     }
 
+    /// This scenario without the workloads `platform` and `idle`, and without large messages.
+    /// Neither a large message nor one for a sink can go directly.
+    package var withoutPlatformAndLargeMessages: Self {
+        var rest = self
+        rest.workloads.removeAll { $0 == .platform || $0 == .idle }
+        rest.faults.removeAll { $0.kind.workload == .platform }
+        rest[.takesAllTopics] = 0
+        rest[.largeEvery] = 0
+        return rest
+    }
+
     private mutating func add(_ kind: Fault.Kind, _ random: inout SeededRandom) {
         let span = self[.loadMilliseconds]
         let start = random.below(kind == .importSink ? span / 2 : 2 * span / 3)
