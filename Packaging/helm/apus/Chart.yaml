@@ -2,6 +2,6 @@ apiVersion: v2
 name: apus
 description: A clustered, multi-tenant MQTT broker
 type: application
-version: 0.11.0
-appVersion: 0.11.0
+version: 0.12.0
+appVersion: 0.12.0
 keywords: [mqtt, broker]
