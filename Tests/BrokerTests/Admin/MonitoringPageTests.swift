@@ -45,11 +45,19 @@ struct MonitoringPageTests {
         text += table("## Memory owners", ["`owner`", "Memory"], owners)
         let reasons = DropReason.allCases.map { ["`\($0.name)`", $0.cause.text] }
         text += table("## Drop reasons", ["`reason`", "Usual cause"], reasons)
-        let events = EventTable.rows.map { row -> [String] in
-            let level = row.isPerMessage ? "only in debug mode" : "\(row.level)"
-            return ["`\(row.name)`", row.group.rawValue, level]
+        return text + table("## Events", ["Logged at level", "`event`"], events)
+    }
+
+    /// One row for each level that has events, and one for the events of single messages.
+    private static var events: [[String]] {
+        func row(_ title: String, _ isListed: (EventRow) -> Bool) -> [[String]] {
+            let names = EventTable.rows.filter(isListed).map(\.name).sorted()
+            return names.isEmpty ? [] : [[title, code(names)]]
         }
-        return text + table("## Events", ["`event`", "Group", "Logged at level"], events)
+        let logged = EventLevel.allCases.reversed().flatMap { level -> [[String]] in
+            row("\(level)") { !$0.isPerMessage && $0.level == level }
+        }
+        return logged + row("only in debug mode") { $0.isPerMessage }
     }
 
     @Test("Docs/Reference/METRICS.md matches the tables of metrics and events")
