@@ -10,14 +10,11 @@ extension RangeClient {
         mayExceedLimits: Bool = false, head: (inout ByteWriter) -> Void,
         tail: (inout ByteWriter) -> Void
     ) -> ProposalRefusal? {
-        if isFenced { return .fenced }
-        if key.byteCount > RangeLimits.keyBytesMax { return .tooLarge }
-        guard let route = route(store, key) else { return .noRange }
-        guard
-            mayExceedLimits
-                || route.waitingCommands < RangeLimits.waitingCommandsMax
-                    && route.waitingBytes < RangeLimits.waitingBytesMax
-        else { return .tooManyWaiting }
+        let route: ClientRoute
+        switch admit(store, key, mayExceedLimits: mayExceedLimits) {
+        case .accepted(let found): route = found
+        case .refused(let refusal): return refusal
+        }
         let batch = addBatch(to: route, now: now)
         batch.bytes.append(lengthPrefixed32: key)
         let lengthOffset = batch.bytes.count

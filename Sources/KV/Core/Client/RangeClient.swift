@@ -96,14 +96,11 @@ package final class RangeClient {
         mayExceedLimits: Bool = false,
         _ write: (inout ByteWriter) -> Void
     ) -> ProposalRefusal? {
-        if isFenced { return .fenced }
-        if key.byteCount > RangeLimits.keyBytesMax { return .tooLarge }
-        guard let route = route(store, key) else { return .noRange }
-        guard
-            mayExceedLimits
-                || route.waitingCommands < RangeLimits.waitingCommandsMax
-                    && route.waitingBytes < RangeLimits.waitingBytesMax
-        else { return .tooManyWaiting }
+        let route: ClientRoute
+        switch admit(store, key, mayExceedLimits: mayExceedLimits) {
+        case .accepted(let found): route = found
+        case .refused(let refusal): return refusal
+        }
         let batch = openBatch(of: route, now: now)
         let start = batch.bytes.count
         batch.bytes.append(lengthPrefixed32: key)
@@ -123,6 +120,25 @@ package final class RangeClient {
         route.waitingBytes += batch.bytes.count - start
         schedule(route, by: deadline, isOnly: route.waitingCommands == 1)
         return nil
+    }
+
+    enum Admission {
+        case accepted(ClientRoute)
+        case refused(ProposalRefusal)
+    }
+
+    /// Finds the route of a new command, and checks that it may be queued there.
+    @inline(__always)
+    func admit(_ store: StoreKind, _ key: RawSpan, mayExceedLimits: Bool) -> Admission {
+        if isFenced { return .refused(.fenced) }
+        if key.byteCount > RangeLimits.keyBytesMax { return .refused(.tooLarge) }
+        guard let route = route(store, key) else { return .refused(.noRange) }
+        guard
+            mayExceedLimits
+                || route.waitingCommands < RangeLimits.waitingCommandsMax
+                    && route.waitingBytes < RangeLimits.waitingBytesMax
+        else { return .refused(.tooManyWaiting) }
+        return .accepted(route)
     }
 
     @inline(__always)
