@@ -37,6 +37,19 @@ struct LargeMemoryTests {
         }
     }
 
+    @Test("a record moves with its whole block, and only to a pool that has room")
+    func movesRecords() throws {
+        var first = allocate(60)?.part(0..<10)
+        let second = try #require(allocate(30))
+        for _ in 0..<2 {
+            #expect(first.map { memory.move($0, to: .slowOffers, now: start) } == true)
+        }
+        #expect(!memory.move(second, to: .slowOffers, now: start))
+        #expect(memory.byteCount(of: .replicas) == 30 && memory.byteCount(of: .slowOffers) == 60)
+        first = nil
+        withExtendedLifetime(second) { #expect(memory.byteCount(of: .slowOffers) == 0) }
+    }
+
     @Test("a ticket carries a record and its charge once")
     func passesTickets() throws {
         let ticket = try #require(allocate(40).flatMap(memory.deposit))

@@ -22,13 +22,18 @@ package final class LargeMemory: @unchecked Sendable {
         /// Committed entries that are read back from the log. Later entries wait for them while
         /// they hold the two pools above.
         case rereads
+        /// Records of any kind that arrive over a slow link, and would otherwise fill their pool.
+        case slowArrivals
+        /// The same for records that another node fetches slowly. If they shared the pool above,
+        /// two nodes could each wait for the other to fetch.
+        case slowOffers
 
         /// The pool's limit is this fraction of the node's.
         fileprivate var divisor: Int {
             switch self {
             case .uploads, .deliveries: 16
-            case .arrivals, .proposals, .replicas: 32
-            case .rereads: 64
+            case .arrivals, .proposals, .replicas, .slowArrivals: 32
+            case .rereads, .slowOffers: 64
             }
         }
     }
@@ -105,7 +110,8 @@ package final class LargeMemory: @unchecked Sendable {
 
     /// Whether log entries should leave memory, and state machines release theirs.
     package var isShortForEntries: Bool {
-        isFull(.proposals) || isFull(.replicas) || isFull(.rereads)
+        isFull(.proposals) || isFull(.replicas) || isFull(.rereads) || isFull(.slowArrivals)
+            || isFull(.slowOffers)
     }
 
     // MARK: Charging
@@ -131,6 +137,15 @@ package final class LargeMemory: @unchecked Sendable {
     package func allocateAdmitted(_ count: Int, in pool: Pool) -> LargeRecord {
         meters[pool.rawValue].add(count)
         return LargeRecord(taking: .allocate(count: count, paidIn: meters[pool.rawValue]))
+    }
+
+    /// Charges a record's whole block to another pool. Returns false if that has no room.
+    package func move(_ record: LargeRecord, to pool: Pool, now: Instant) -> Bool {
+        let (block, meter) = (record.block, meters[pool.rawValue])
+        guard block.isInPool(besides: meter) else { return true }
+        guard admit(block.count, to: pool, now, now) else { return false }
+        withExtendedLifetime(record) { block.changePool(to: meter) }
+        return true
     }
 
     /// Charges the bytes if the pool has room and nobody has waited longer. The order is not

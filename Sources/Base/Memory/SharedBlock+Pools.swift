@@ -41,7 +41,7 @@ extension SharedBlock {
         guard isPooled, apus_atomic_sub_u64(trailer + 2, 1) == 1,
             apus_atomic_load_relaxed_u64(trailer + 1) != 0
         else { return }
-        leavePool()
+        changePool(to: nil)
     }
 
     /// Does the work of `charge`. Other threads may hold the block.
@@ -55,9 +55,14 @@ extension SharedBlock {
         removeRecord()
     }
 
-    private func leavePool() {
+    func isInPool(besides meter: MemoryMeter) -> Bool {
+        isPooled && ![0, meter.address].contains(apus_atomic_load_relaxed_u64(trailer))
+    }
+
+    /// `count` must already have been added to `meter`. Nil takes the block out of its pool.
+    func changePool(to meter: MemoryMeter?) {
         var pool = apus_atomic_load_relaxed_u64(trailer)
-        while pool != 0, !apus_atomic_exchange_if_u64(trailer, &pool, 0) {}
+        while !apus_atomic_exchange_if_u64(trailer, &pool, meter?.address ?? 0) {}
         MemoryMeter(address: pool)?.subtract(count)
     }
 

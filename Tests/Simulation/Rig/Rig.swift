@@ -114,6 +114,8 @@ package final class Rig {
     var latencies: [Int: Duration] = [:]
     /// The link over which one node's cluster loop receives, if it is thin.
     var thinLink: ThinLink?
+    /// The bytes a second on each connection between a node's workers and those of other nodes.
+    package var workerBandwidths: [Int: Int] = [:]
     private(set) var restoreCount = 0
     /// When the last block of a slow link arrives.
     private var slowUntil = Instant.zero

@@ -51,7 +51,8 @@ final class WorkerServices {
     let largeBytesMin: Int
     /// When the earliest timer of kind `largeRecords` fires.
     var largeReviewAt = Instant.distantFuture
-    var slowOffers = SlowOffers()
+    /// `reviewOffers` does nothing before this time.
+    var offersReviewAt = Instant.zero
     var mailAllowance = MailAllowance()
     /// Keep-alive and write timeouts are deferred until this instant: after a stall of the loop,
     /// client packets may still be unread. See `WorkerLimits.stallGracePeriod`.

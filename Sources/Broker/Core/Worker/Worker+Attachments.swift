@@ -103,11 +103,12 @@ extension Worker {
     }
 
     /// A range may push to a node's process for a moment after this worker has learned of its end.
+    /// A node that is frozen asks for nothing, so its offers become late only here.
     @inline(__always)
-    func dropOffersToLostNodes() {
-        guard sendBuffer.offers.count + services.slowOffers.count > 0 else { return }
-        services.slowOffers.removeAll { services.cluster.isLost($0) }
+    func reviewOffers() {
+        guard sendBuffer.offers.count > 0 else { return }
         sendBuffer.offers.removeAll { services.cluster.isLost($0) }
+        services.reviewOffers()
     }
 
     func reviewLargeRecords() {

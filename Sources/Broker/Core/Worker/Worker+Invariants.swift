@@ -33,7 +33,6 @@ extension Worker {
         services.subscribing.findLeftovers(of: "subscription changes", &findings)
         services.largePackets.findLeftovers(&findings)
         services.attachments.findLeftovers(&findings)
-        findings.expectNone(services.slowOffers.count, "offers that are being fetched")
         for pool in [LargeMemory.Pool.uploads, .deliveries, .arrivals] {
             findings.expectNone(services.nodeLoad.large.byteCount(of: pool), "bytes of \(pool)")
         }

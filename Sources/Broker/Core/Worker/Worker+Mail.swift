@@ -167,7 +167,7 @@ extension Worker {
             router.renewCacheLeases()
             // A response to a request may have changed the range map.
             router.requestLeaseReview()
-            dropOffersToLostNodes()
+            reviewOffers()
         }
         if update.range.store == .dist { router.recordLease(update) }
     }

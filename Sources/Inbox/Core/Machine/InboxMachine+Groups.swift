@@ -296,11 +296,11 @@ extension InboxMachine {
             case .member(let best) = leases.candidate(
                 for: entry, awaited: extras(index).group.members)
         else { return false }
-        leases.lease(entry, to: best)
-        leases.nextUnleased = entry.sequence + 1
         // A copy of the whole member would retain each of its arrays.
         let (address, token) = (leases.members[best].address, leases.members[best].token)
-        let record = output.attachIfLarge(record, to: address)
+        guard let record = output.attachIfLarge(record, to: address) else { return false }
+        leases.lease(entry, to: best)
+        leases.nextUnleased = entry.sequence + 1
         sendGroupPush(index, to: address, token: token, output) { writer in
             writer.append(bigEndian: UInt16(1))
             writer.append(bigEndian: entry.sequence)
@@ -390,7 +390,7 @@ extension InboxMachine {
             }
             let former = formerTaker(of: entry, for: member.name, in: index)
             if let large, one.sequence == entries.last?.sequence {
-                output.sendBuffer.attach(large, to: member.address)
+                output.sendBuffer.attach(large, to: member.address, as: .push)
             }
             sendGroupPush(
                 index, to: member.address, token: member.token, formerTaker: former, output

@@ -48,13 +48,23 @@ extension InboxMachine {
             !mayHoldBack(qos: entry.qos, hasIDs: entry.hasIDs, pusher)
                 || pushLimit(index, before: entry.sequence + 1) > entry.sequence
         else { return }
-        pusher.pointee.nextSequence = entry.sequence + 1
-        let flags = entry.flags & 7
+        let (flags, address) = (entry.flags & 7, pusher.pointee.address)
         guard entry.body >= 0 else {
-            return push(to: index, sequence: entry.sequence, flags: flags, ids, record, output)
+            guard let rest = output.attachIfLarge(record, to: address) else {
+                return pump(index, output)
+            }
+            pusher.pointee.nextSequence = entry.sequence + 1
+            pusher.pointee.recordPush(bytes: record.count)
+            return push(to: index, sequence: entry.sequence, flags: flags, ids, rest, output)
         }
+        if record.count >= InboxLimits.sharedPushBytesMin,
+            output.isBehind(address.node, for: record)
+        {
+            return pump(index, output)
+        }
+        pusher.pointee.nextSequence = entry.sequence + 1
         pusher.pointee.recordPush(bytes: Int(entry.byteCount))
-        sharers.block(to: pusher.pointee.address).bytes.append(
+        sharers.block(to: address).bytes.append(
             sharer: pusher.pointee.token, epoch: session.pointee.ownerEpoch,
             sequence: entry.sequence,
             flags: flags, ids)
@@ -107,7 +117,7 @@ extension InboxMachine {
         let large = output.share(record)
         let record = large == nil ? record : UnsafeRawBufferPointer(start: nil, count: 0)
         for block in sharers.blocks where !block.bytes.isEmpty {
-            if let large { output.sendBuffer.attach(large, to: block.address) }
+            if let large { output.sendBuffer.attach(large, to: block.address, as: .push) }
             output.sendBuffer.send(.inboxPushShared, to: block.address) { writer in
                 writer.append(InboxLimits.formatVersion)
                 writer.append(bytes32: record)
@@ -140,11 +150,15 @@ extension InboxMachine {
             return reportDropped(index, .mailboxFull, 1, output)
         }
         guard record.count < InboxLimits.sharedPushBytesMin else {
+            guard !output.isBehind(pusher.pointee.address.node, for: record, isStored: false) else {
+                return reportDropped(index, .mailboxFull, 1, output)
+            }
             pusher.pointee.recordPush(bytes: record.count)
             return sharers.block(to: pusher.pointee.address).bytes.append(
                 sharer: pusher.pointee.token, epoch: session.pointee.ownerEpoch, sequence: 0,
                 flags: receiver.options.stored, receiver.subscriptionIDs)
         }
+        pusher.pointee.recordPush(bytes: record.count)
         push(
             to: index, sequence: 0, flags: receiver.options.stored, receiver.subscriptionIDs,
             record,
@@ -162,8 +176,6 @@ extension InboxMachine {
         _ record: UnsafeRawBufferPointer, _ output: MachineOutput
     ) {
         guard let pusher = pusher(of: index) else { return }
-        pusher.pointee.recordPush(bytes: record.count)
-        let record = output.attachIfLarge(record, to: pusher.pointee.address)
         output.sendBuffer.send(.inboxPush, to: pusher.pointee.address) { writer in
             writer.append(
                 pushTo: pusher.pointee.token, epoch: sessions[index].pointee.ownerEpoch, count: 1)
@@ -246,7 +258,7 @@ extension InboxMachine {
         } else if !hasRoomForRead, !page.keys.isEmpty {
             pusher.pointee.push = .waitingToRead
             waitToRead(index)
-        } else {
+        } else if page.largeBytes == 0 || !waitsForNode(index, pusher) {
             let token = read(index, page, byteCount: page.bytes, .push(page.entries), output)
             pusher.pointee.beginRead(token)
             queue.pacer.recordPage(end: session.pointee.nextSequence)
@@ -269,20 +281,25 @@ extension InboxMachine {
         while nextPump < waitingPumps.count, hasRoomForRead {
             let parts = waitingPumps[nextPump]
             nextPump += 1
-            // The record may have been removed in the meantime.
-            guard parts.session >= 0 else { continue }
-            if let pusher = pusher(of: parts.session), pusher.pointee.push == .waitingToRead {
-                pusher.pointee.push = .ready
-            }
-            if let paged = parts.queue?.paged, paged.loading == .waitingToRead {
-                paged.loading = .idle
-            }
-            resumeDelivery(parts.session, output)
+            resumeRead(of: parts, output)
         }
         if nextPump * 2 > waitingPumps.count {
             waitingPumps.removeFirst(nextPump)
             nextPump = 0
         }
+    }
+
+    @inline(__always)
+    func resumeRead(of parts: SessionParts, _ output: MachineOutput) {
+        // The record may have been removed in the meantime.
+        guard parts.session >= 0 else { return }
+        if let pusher = pusher(of: parts.session), pusher.pointee.push == .waitingToRead {
+            pusher.pointee.push = .ready
+        }
+        if let paged = parts.queue?.paged, paged.loading == .waitingToRead {
+            paged.loading = .idle
+        }
+        resumeDelivery(parts.session, output)
     }
 
     func isExpired(_ entry: SessionQueue.Entry) -> Bool {
@@ -336,7 +353,7 @@ extension InboxMachine {
         var done = session.pointee.queue == nil ? entries.count : 0
         if let queue = session.pointee.queue {
             let sentThrough = session.pointee.sentThrough
-            if let large { output.sendBuffer.attach(large, to: pusher.pointee.address) }
+            if let large { output.sendBuffer.attach(large, to: pusher.pointee.address, as: .push) }
             output.sendBuffer.send(.inboxPush, to: pusher.pointee.address) { writer in
                 writer.append(
                     pushTo: pusher.pointee.token, epoch: session.pointee.ownerEpoch, count: 0)

@@ -94,6 +94,7 @@ package final class InboxMachine: RangeMachine {
     /// The records that are waiting to start a read, from index `nextPump` on; see `pumpWaiting`.
     var waitingPumps: [SessionParts] = []
     var nextPump = 0
+    var remoteReads = RemoteReads()
     /// Leader only: reads for queues were interrupted, and the next `applyDue` restarts them from
     /// this bucket on.
     var restartsReadsAt: Int?
@@ -321,6 +322,7 @@ package final class InboxMachine: RangeMachine {
         // Serve the waiting records before this one requests its next page.
         if !expiryScans.isIdle { continueScans(after: token, output) }
         pumpWaiting(output)
+        if let node = read.large?.receiver { endRemoteRead(for: node, output) }
         if case .peek(let peek) = read.purpose { peek.complete(values, large, output) }
         if case .delayed(let page, let ticket) = read.purpose {
             output.respond(ticket) { page.respond(values, into: &$0) }
@@ -345,6 +347,7 @@ package final class InboxMachine: RangeMachine {
         bodies.finishLoading()
         (reads, readBytes) = ([:], 0)
         (waitingPumps, nextPump) = ([], 0)
+        remoteReads = RemoteReads()
         restartsReadsAt = nil
         expiryScans = ExpiryScans()
         tenantQueues.forgetWakers()

@@ -10,11 +10,14 @@ final class LargeRead {
     private static var headBytesMax: Int { 12 + 4 * Int(UInt8.max) }
 
     let otherKeys: [[UInt8]]
+    /// The other node to which the message is to be pushed.
+    let receiver: NodeID?
     private let recordBytes: Int
     private var head: [UInt8]?
     private(set) var record: LargeRecord?
 
-    init(recordBytes: Int, otherKeys: [[UInt8]]) {
+    init(recordBytes: Int, otherKeys: [[UInt8]], receiver: NodeID?) {
+        self.receiver = receiver
         self.recordBytes = recordBytes
         self.otherKeys = otherKeys
     }

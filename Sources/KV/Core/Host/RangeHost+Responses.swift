@@ -33,7 +33,10 @@ extension RangeHost {
             writer.append(UnsafeRawBufferPointer(rebasing: output.responseBytes.bytes[part.range]))
         }
         guard let attached else { return respond(.queryResponse, to: open.address, write) }
-        sendBuffer.attach(attached.record, to: open.address)
+        if open.address.node != address.node {
+            recordResponse(to: open, bytes: attached.record.count)
+        }
+        sendBuffer.attach(attached.record, to: open.address, as: .response)
         sendBuffer.send(.queryResponse, to: open.address, write)
     }
 

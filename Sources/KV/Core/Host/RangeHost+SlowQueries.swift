@@ -48,6 +48,7 @@ extension RangeHost {
         let buffered = sendBuffer.blocks.reduce(0) {
             $0 + (responses.slow.destination(of: $1.address) == destination ? $1.bytes.count : 0)
         }
-        return buffered + (destination == address ? 0 : unhandledMail?(destination) ?? 0)
+        let offered = sendBuffer.offers.byteCount(of: .response, for: destination.node)
+        return buffered + offered + (destination == address ? 0 : unhandledMail?(destination) ?? 0)
     }
 }

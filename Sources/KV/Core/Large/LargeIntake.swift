@@ -13,6 +13,9 @@ import Base
 /// link's bandwidth, so other frames wait only a moment. The source keeps no state, and any frame
 /// may be lost or repeated. The records of one source get memory in the order of their offers.
 ///
+/// A slow transfer must leave a full pool. It continues in `slowArrivals`, or starts again once
+/// that has room.
+///
 /// Owned by one loop, which must call `advance` by `nextDeadline`. Bounded by `offersMax`.
 package struct LargeIntake<Item> {
     /// A record that a source has, and what the owner needs once it has arrived.
@@ -40,6 +43,10 @@ package struct LargeIntake<Item> {
         let offeredAt: Instant
         /// Nil while the offer waits.
         var record: LargeRecord?
+        /// When the record was allocated.
+        var startedAt = Instant.zero
+        /// Whether the record belongs in the pool `slowArrivals`.
+        var isSlow = false
         var received = 0
         var windowEnd = 0
         /// When the last `LargeWanted` was sent.
@@ -67,6 +74,9 @@ package struct LargeIntake<Item> {
     /// A window is doubled if its parts arrive within this time, and halved if they take four
     /// times as long. The time until the first part does not count, because that is latency.
     private static var windowTime: Duration { .milliseconds(50) }
+    /// A transfer that has lasted this long is slow, if its pace makes it exceed `transferTimeMax`.
+    private static var patience: Duration { .seconds(1) }
+    private static var transferTimeMax: Duration { .seconds(4) }
     /// The sources whose windows are remembered.
     private static var windowsMax: Int { 1_024 }
 
@@ -130,7 +140,10 @@ package struct LargeIntake<Item> {
         var sources: Set<WorkerAddress> = []
         for position in transfers.indices {
             let source = transfers[position].offer.source
-            if sources.insert(source).inserted { review(source, sendBuffer, now) }
+            if sources.insert(source).inserted {
+                if isOverdue(transfers[position], now) { vacatePool(position, sendBuffer, now) }
+                review(source, sendBuffer, now)
+            }
             let transfer = transfers[position]
             if !transfer.isAwaited, now >= transfer.askedAt + Self.noticeInterval {
                 ask(position, for: 0, sendBuffer, now)
@@ -141,6 +154,32 @@ package struct LargeIntake<Item> {
 
     private static func awaits(_ source: WorkerAddress, _ transfers: [Transfer]) -> Bool {
         transfers.contains { $0.isAwaited && $0.offer.source == source }
+    }
+
+    private func isOverdue(_ transfer: Transfer, _ now: Instant) -> Bool {
+        guard transfer.record != nil, !transfer.isSlow, transfer.offer.source.node != node,
+            now >= transfer.startedAt + Self.patience
+        else { return false }
+        let elapsed = Double((now - transfer.startedAt).nanoseconds)
+        let progress = Double(transfer.received) / Double(transfer.offer.size)
+        return elapsed > progress * Double(Self.transferTimeMax.nanoseconds)
+    }
+
+    /// Takes the first transfer of a source out of a full pool. A later one must never get there
+    /// first, because its owner may keep it until the earlier one has arrived.
+    private mutating func vacatePool(_ position: Int, _ sendBuffer: SendBuffer, _ now: Instant) {
+        guard let memory = sendBuffer.large, memory.isFull(pool),
+            let record = transfers[position].record
+        else { return }
+        transfers[position].isSlow = true
+        if memory.move(record, to: .slowArrivals, now: now) { return }
+        let source = transfers[position].offer.source
+        for index in transfers.indices where transfers[index].offer.source == source {
+            transfers[index].record = nil
+            transfers[index].received = 0
+            transfers[index].windowEnd = 0
+        }
+        rounds[source] = nil
     }
 
     private mutating func review(_ source: WorkerAddress, _ sendBuffer: SendBuffer, _ now: Instant)
@@ -168,8 +207,10 @@ package struct LargeIntake<Item> {
             guard left > 0, hasRoom else { continue }
             if transfers[position].record == nil {
                 transfers[position].record = sendBuffer.large?.allocate(
-                    offer.headroom + offer.size, in: pool,
+                    offer.headroom + offer.size,
+                    in: transfers[position].isSlow ? .slowArrivals : pool,
                     waitingSince: transfers[position].offeredAt, now: now)
+                transfers[position].startedAt = now
                 hasRoom = transfers[position].record != nil
             }
             guard hasRoom else { continue }

@@ -1,6 +1,7 @@
 import Base
 
-/// A host's reads of large records. Each waits until its memory is charged.
+/// A host's reads of large records. Each waits until its memory is charged. A value for another
+/// node first waits for that node, and other reads pass it meanwhile.
 ///
 /// Owned by a `RangeHost`. A replica reads at most one entry at a time, and its machine bounds the
 /// reads of values.
@@ -20,6 +21,10 @@ struct LargeReads {
         fileprivate(set) var record: LargeRecord?
         /// Whether the record has the entry.
         fileprivate var isDone = false
+
+        fileprivate var receiver: NodeID? {
+            if case .value(let read) = source { read.receiver } else { nil }
+        }
 
         fileprivate var need: (count: Int, pool: LargeMemory.Pool) {
             switch source {
@@ -41,20 +46,35 @@ struct LargeReads {
     }
 
     /// Returns the reads whose memory is charged now, in order.
-    mutating func begin(in memory: LargeMemory, now: Instant) -> [Read] {
+    mutating func begin(in memory: LargeMemory, _ sendBuffer: SendBuffer, now: Instant) -> [Read] {
+        var room = roomOfReceivers(sendBuffer)
         var full: Set<LargeMemory.Pool> = []
         var started: [Read] = []
         waiting.removeAll { read in
             var read = read
             let (count, pool) = read.need
+            if let node = read.receiver, room[node, default: 0] <= 0 { return false }
             if !full.contains(pool) {
                 read.record = memory.allocate(count, in: pool, waitingSince: read.since, now: now)
             }
+            if let node = read.receiver { room[node, default: 0] -= count }
             if read.record == nil { full.insert(pool) } else { started.append(read) }
             return read.record != nil
         }
         begun += started
         return started
+    }
+
+    /// The bytes that may still be read for each node for which a read waits.
+    private func roomOfReceivers(_ sendBuffer: SendBuffer) -> [NodeID: Int] {
+        var room: [NodeID: Int] = [:]
+        for read in waiting {
+            guard let node = read.receiver, room[node] == nil else { continue }
+            let reading = begun.reduce(0) { $0 + ($1.receiver == node ? $1.need.count : 0) }
+            let offered = sendBuffer.offers.byteCount(of: .push, for: node)
+            room[node] = sendBuffer.pushedBytesMax - reading - offered
+        }
+        return room
     }
 
     /// Records that an entry has been read. Returns nil if its read was cancelled.

@@ -193,7 +193,7 @@ extension RangeHost {
         }
         // The proposer of a failed transfer offers its batch again.
         if largeBatches.nextDeadline <= now { _ = largeBatches.advance(sendBuffer, now: now) }
-        for read in largeReads.begin(in: memory, now: now) { begin(read) }
+        for read in largeReads.begin(in: memory, sendBuffer, now: now) { begin(read) }
         largeDue = min(largeDue, largeBatches.nextDeadline)
         if largeReads.hasWaiting { largeDue = min(largeDue, now + LargeMemory.pollInterval) }
         guard checkpointer.holdsRecords else { return }

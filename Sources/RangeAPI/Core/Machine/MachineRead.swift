@@ -1,3 +1,5 @@
+import Base
+
 /// A state machine's request for stored values.
 @usableFromInline
 package struct MachineRead {
@@ -11,6 +13,8 @@ package struct MachineRead {
     package var deletedValues: [[UInt8]?]?
     /// Set by `MachineOutput.readRecord`: the bytes to charge before the value is read.
     package var recordBytes = 0
+    /// Set by `MachineOutput.readRecord` if the value is to be pushed to another node.
+    package var receiver: NodeID?
     /// Set by the host once it has charged them.
     package var recordTicket: UInt64 = 0
 }

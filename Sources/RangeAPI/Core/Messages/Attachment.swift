@@ -26,15 +26,26 @@ extension SendBuffer {
     /// The size from which a record is attached to its frame instead of being copied into it.
     package var attachedBytesMin: Int { versions.active.pullsLargeRecords ? largeBytesMin : .max }
 
+    /// A worker reads no large message for a node that has this many bytes of pushes to fetch, and
+    /// pushes no new one to a node with such a backlog. The messages wait in their queues.
+    package var pushedBytesMax: Int { max(lateBytesMax / 4, 1) }
+
+    /// The late offers at which messages without a queue are held up or dropped.
+    package var lateBytesMax: Int {
+        large.map { max($0.limit(of: .deliveries) / max(offers.workers, 1), 1) } ?? .max
+    }
+
     /// Passes a record with the next frame to `address`, which the caller must send at once.
-    package func attach(_ record: LargeRecord, to address: WorkerAddress) {
+    package func attach(
+        _ record: LargeRecord, to address: WorkerAddress, as purpose: RecordOffers.Purpose
+    ) {
         let isLocal = address.node == offers.node
         // An earlier process may have had more workers. Mail to those is dropped.
         guard !isMuted, !isLocal || address.worker.rawValue < offers.workers else { return }
         let ticket = isLocal ? large?.deposit(record) : nil
         let attachment =
             ticket.map { Attachment(era: 0, number: UInt64($0), size: 0) }
-            ?? offers.add(record, for: address)
+            ?? offers.add(record, for: address, purpose)
         send(.attachment, to: address) { attachment.encode(into: &$0) }
     }
 }

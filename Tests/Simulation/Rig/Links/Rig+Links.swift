@@ -55,16 +55,25 @@ extension Rig {
 
     func isThin(to loop: Int) -> Bool { thinLink.map { clusterLoop(of: $0.node) } == loop }
 
+    private func workerLink(from sender: Int, to receiver: Int) -> ThinLink? {
+        guard !workerBandwidths.isEmpty, isWorker(receiver) else { return nil }
+        let rate = workerBandwidths[node(of: sender)] ?? workerBandwidths[node(of: receiver)]
+        return rate.map { ThinLink(to: node(of: receiver), bytesPerSecond: $0) }
+    }
+
     func transmit(
         _ bytes: UnsafeRawBufferPointer, from sender: Int, to receiver: Int, on socket: RigSocket
     ) {
-        guard isThin(to: receiver) else {
+        var slow = workerLink(from: sender, to: receiver)
+        guard slow != nil || isThin(to: receiver) else {
             return socket.append(
                 bytes, due: arrival(from: node(of: sender), at: node(of: receiver)))
         }
         for start in stride(from: 0, to: bytes.count, by: ThinLink.segmentBytes) {
             let segment = bytes[start...].prefix(ThinLink.segmentBytes)
-            let due = thinLink?.arrival(of: segment.count, at: socket, now: now)
+            let due =
+                slow?.arrival(of: segment.count, at: socket, now: now)
+                ?? thinLink?.arrival(of: segment.count, at: socket, now: now)
             socket.append(UnsafeRawBufferPointer(rebasing: segment), due: due ?? now)
         }
     }

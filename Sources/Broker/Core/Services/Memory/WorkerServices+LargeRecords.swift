@@ -38,7 +38,7 @@ extension WorkerServices {
         guard message.payload.count >= sendBuffer.attachedBytesMin, message.hasRecord,
             message.record().isPooled
         else { return false }
-        sendBuffer.attach(LargeRecord(sharing: message.record()), to: address)
+        sendBuffer.attach(LargeRecord(sharing: message.record()), to: address, as: .message)
         return true
     }
 
@@ -56,73 +56,53 @@ extension WorkerServices {
         }
     }
 
-    /// The offers whose receivers have begun to ask for them. One that takes long is copied for its
-    /// tenant, so that a slow link holds no pool. Bounded by the tenants' spare memory.
-    struct SlowOffers {
-        fileprivate struct Offer {
-            let node: NodeID
-            let askedAt: Instant
-            var copy: LargeRecord?
-            /// Set if the copy is of a publisher's record, and not of a stored one.
-            var publisher: TenantSlot?
-        }
-
-        /// A quick link has fetched a record by then.
-        fileprivate static var patience: Duration { .milliseconds(150) }
-
-        fileprivate var offers: [UInt64: Offer] = [:]
-
-        var count: Int { offers.count }
-
-        mutating func removeAll(for isEnded: (NodeID) -> Bool) {
-            for (number, offer) in offers where isEnded(offer.node) { offers[number] = nil }
-        }
-    }
-
     /// Responds to a receiver that wants a part of an offered record, or has all of it.
     func serve(_ wanted: LargeWanted, to receiver: WorkerAddress) {
-        let (era, number) = (wanted.name.era, wanted.name.number)
-        let known = era == epoch.rawValue ? slowOffers.offers[number] : nil
-        let offered = sendBuffer.offers.record(era: era, number: number, for: receiver)
-        let record = offered ?? (known?.node == receiver.node ? known?.copy : nil)
-        if let record, wanted.offset >= record.count {
-            slowOffers.offers[number] = nil
-            return sendBuffer.offers.remove(number)
-        }
-        if let offered, let known {
-            if now >= known.askedAt + SlowOffers.patience { copyForTenant(offered, number) }
-        } else if offered != nil {
-            slowOffers.offers[number] = SlowOffers.Offer(node: receiver.node, askedAt: now)
-        }
+        let number = wanted.name.number
+        let record = sendBuffer.offers.record(era: wanted.name.era, number: number, for: receiver)
+        if let record, wanted.offset >= record.count { return sendBuffer.offers.remove(number) }
         let isLocal = receiver.node == address.node
         wanted.respond(with: record, to: receiver, isLocal: isLocal, sendBuffer)
+        reviewOffers()
     }
 
-    private func copyForTenant(_ record: LargeRecord, _ number: UInt64) {
+    /// Takes the records of late offers out of their pools, so that a slow link holds none.
+    @inline(never)
+    func reviewOffers() {
+        guard now >= offersReviewAt else { return }
+        offersReviewAt = now + Self.offersReviewInterval
+        sendBuffer.offers.review(now: now, relocate: relocate)
+    }
+
+    private static var offersReviewInterval: Duration { .milliseconds(50) }
+
+    /// Copies a record for its tenant. Without spare memory, it goes to the pool `slowOffers`.
+    private func relocate(_ record: LargeRecord) -> LargeRecord {
+        guard record.block.isPooled else { return record }
         guard nodeLoad.shares(limits).hasRoom(forCache: record.count, used: 0, quota: 0) else {
-            return
+            _ = nodeLoad.large.move(record, to: .slowOffers, now: now)
+            return record
         }
+        let tenant = tenant(of: record) ?? TenantSlot(0)
+        return record.withBytes { LargeRecord(taking: share($0, tenant).block) }
+    }
+
+    /// The slice of a download is no record, and does not name its tenant.
+    private func tenant(of record: LargeRecord) -> TenantSlot? {
         record.withBytes { bytes in
-            // The slice of a download is no record, and does not name its tenant.
-            let tenant =
-                Message.isRecord(RawSpan(_unsafeBytes: bytes))
+            Message.isRecord(RawSpan(_unsafeBytes: bytes))
                 ? tenants.register(tenantOf: Message(record: bytes, tenant: TenantSlot(0))) : nil
-            slowOffers.offers[number]?.copy = LargeRecord(
-                taking: share(bytes, tenant ?? TenantSlot(0)).block)
-            if record.count == record.block.count { slowOffers.offers[number]?.publisher = tenant }
         }
-        sendBuffer.offers.remove(number)
     }
 
     /// The tenants whose large publishes wait, because a slow link has a backlog of them.
     var tenantsBehindSlowLinks: [TenantSlot] {
-        guard slowOffers.count > 0 else { return [] }
+        guard sendBuffer.offers.count > 0 else { return [] }
         var bytes: [TenantSlot: Int] = [:]
-        for offer in slowOffers.offers.values {
-            if let tenant = offer.publisher { bytes[tenant, default: 0] += offer.copy?.count ?? 0 }
+        for record in sendBuffer.offers.lateMessages {
+            if let tenant = tenant(of: record) { bytes[tenant, default: 0] += record.count }
         }
-        let most = nodeLoad.large.limit(of: .uploads) / host.workers
-        return bytes.filter { $0.value >= most }.map(\.key)
+        return bytes.filter { $0.value >= sendBuffer.lateBytesMax }.map(\.key)
     }
 
     /// Has `Worker.reviewLargeRecords` called no later than `deadline`.

@@ -30,7 +30,7 @@ extension Worker {
         if services.cluster.epoch(of: node) != epoch {
             client.checkLanes(afterRestartOf: node, now: now)
         }
-        dropOffersToLostNodes()
+        reviewOffers()
         if services.cluster.peerStarted(node, epoch) { forgetRequests(to: node) }
     }
 
@@ -144,7 +144,6 @@ extension Worker {
     private func forgetRequests(to node: NodeID) {
         admin.peerLost(node)
         sendBuffer.offers.removeAll { $0 == node }
-        services.slowOffers.removeAll { $0 == node }
         router.forgetDeliveries(of: node)
     }
 }
