@@ -40,6 +40,11 @@ struct CompareCommand: ParsableCommand {
     @Flag(help: "The brokers of --broker listen with TLS, and the scenario connects with it.")
     var tls = false
 
+    @Option(
+        help: "With --tls, the brokers require a client certificate from a CA in this PEM file.",
+        completion: .file())
+    var clientAuthorities: String?
+
     @Flag(help: "Continues without a broker that fails, and exits with status 1 at the end.")
     var keepGoing = false
 
@@ -77,6 +82,9 @@ struct CompareCommand: ParsableCommand {
         }
         guard !tls || !brokers.isEmpty else {
             throw ValidationError("--tls applies to --broker; in a file, set \"tls\": true")
+        }
+        guard tls || clientAuthorities == nil else {
+            throw ValidationError("--client-authorities needs --tls")
         }
         guard (1...Comparison.Options.roundsMax).contains(rounds) else {
             throw ValidationError("--rounds must be between 1 and \(Comparison.Options.roundsMax)")
@@ -129,9 +137,11 @@ struct CompareCommand: ParsableCommand {
     private func specs() throws -> [BrokerSpec] {
         let program = try GeneratorProcess.program()
         var specs = try file.map { try ComparisonFile.read(path: $0).brokers } ?? []
+        let authorities = clientAuthorities.map { URL(fileURLWithPath: $0).path }
         specs += try brokers.map {
             try KnownBroker.spec(
-                $0, usesTLS: tls, generator: program, defaultLoops: LoopGroup.defaultWorkerCount)
+                $0, usesTLS: tls, clientAuthorities: authorities, generator: program,
+                defaultLoops: LoopGroup.defaultWorkerCount)
         }
         if let reason = ComparisonFile(brokers: specs).fault {
             throw ValidationError("the comparison \(reason); a broker is named as NAME:KIND")

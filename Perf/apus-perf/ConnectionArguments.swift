@@ -72,6 +72,9 @@ struct ConnectionArguments: ParsableArguments {
     @Option(help: "TLS key exchange group, such as X25519 or P-384.")
     var tlsGroup: String?
 
+    @Flag(help: "A client that connects again asks to resume its TLS session.")
+    var tlsResume = false
+
     @Flag(help: "Does not verify the server's certificate.")
     var insecure = false
 
@@ -117,6 +120,7 @@ struct ConnectionArguments: ParsableArguments {
         target.serverName = serverName ?? hosts.first?.name ?? host
         if usesWebSocket { target.webSocketPath = webSocketPath }
         if usesTLS { target.tls = tlsOptions() }
+        target.resumesTLS = usesTLS && tlsResume
         target.sources = try (sources ?? "").split(separator: ",").map { text in
             guard let address = IPAddress(text) else {
                 throw ValidationError("--ifaddr: \(text) is not an IP address")

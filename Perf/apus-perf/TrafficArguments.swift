@@ -40,6 +40,9 @@ struct RunArguments: ParsableArguments {
     @Option(help: "The run's name in reports.")
     var name: String?
 
+    @Flag(help: "Does not delete the persistent sessions at the end.")
+    var keepSessions = false
+
     @Flag(help: "Does not print progress or results.")
     var quiet = false
 }
@@ -166,6 +169,7 @@ extension LoadOptions {
         poller = run.poller
         seed = run.seed
         prefix = run.prefix
+        keepsSessions = run.keepSessions
         brokerName = run.broker ?? ""
         brokerLoops = run.brokerLoops
         if let traffic { try take(traffic) }

@@ -83,6 +83,7 @@ package enum ConnectFailure: Error, Equatable, Sendable, CustomStringConvertible
 struct PendingTLSConnect {
     let tls: TLSContext
     let serverName: String?
+    let ticket: TLSTicket?
 }
 
 /// Outgoing connections.
@@ -96,9 +97,9 @@ struct PendingTLSConnect {
 extension EventLoop {
     /// Opens a connection. If the result is `started`, exactly one of `connected` and
     /// `connectFailed` is called later, never from within this call. Output appended before
-    /// `connected` is discarded.
+    /// `connected` is discarded. With TLS, a `ticket` asks the server to resume its session.
     package func connect(
-        to address: ListenerAddress, _ options: ConnectOptions
+        to address: ListenerAddress, _ options: ConnectOptions, resuming ticket: TLSTicket? = nil
     ) -> ConnectResult {
         guard let index = table.take() else { return .failed(.tableFull) }
         let result = openSocket(to: address, options)
@@ -119,7 +120,7 @@ extension EventLoop {
         }
         if let tls = options.tls {
             record.pointee.stageSlot = pendingTLSConnects.insert(
-                PendingTLSConnect(tls: tls, serverName: options.serverName))
+                PendingTLSConnect(tls: tls, serverName: options.serverName, ticket: ticket))
         }
         record.pointee.deadline = timers.schedule(
             at: System.now + options.timeout, token: id.rawValue,

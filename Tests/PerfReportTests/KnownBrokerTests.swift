@@ -34,6 +34,23 @@ import Testing
         #expect(try spec("apus=/bin/true" + options).stores == stores)
     }
 
+    @Test(arguments: [
+        ("apus", "listeners.tls.clientCertificate=required listeners.tls.authorities=/ca.pem"),
+        ("mosquitto", "require_certificate true\ncafile /ca.pem\n"),
+        ("flashmq", "client_verification_ca_file /ca.pem\n}"),
+    ])
+    func `a broker requires client certificates only if it is given their CA`(
+        kind: String, setting: String
+    ) throws {
+        for authorities in [nil, "/ca.pem"] as [String?] {
+            let spec = try KnownBroker.spec(
+                "\(kind)=/bin/true", usesTLS: true, clientAuthorities: authorities,
+                generator: "/nowhere/apus-perf", defaultLoops: 4)
+            let words = spec.start.filter { $0 != "--set" } + Array(spec.files.values)
+            #expect(words.joined(separator: " ").contains(setting) == (authorities != nil))
+        }
+    }
+
     @Test(arguments: [("", 4), (",loops=3", 3), (",loops=auto", 4)])
     func `flashmq gets as many threads as apus gets loops`(option: String, count: Int) throws {
         let flashMQ = try spec("flashmq=/bin/true" + option)

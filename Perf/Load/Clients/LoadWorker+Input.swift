@@ -115,7 +115,8 @@ extension LoadWorker {
         case .suback(let packet): subscribed(client, packet)
         case .disconnect(let packet):
             if client.pointee.phase != .silent { note("DISCONNECT: \(packet.reasonCode)", client) }
-        case .unsuback, .pingresp: break
+        case .pingresp: count(.pingResponses, client)
+        case .unsuback: break
         case .connect, .publish, .acknowledgement, .subscribe, .unsubscribe, .pingreq, .auth:
             refuse(client, "unexpected packet type from the broker")
         }

@@ -62,7 +62,9 @@ extension LoadWorker {
         client.pointee.phase = .opening
         client.pointee.frames = ServerFrameWindow()
         state.pointee.openingCount += 1
-        switch loop.connect(to: address(of: client.pointee), options) {
+        // A ticket is offered once, so a client whose ticket fails makes a full handshake next.
+        let ticket = state.pointee.tickets.removeValue(forKey: position)
+        switch loop.connect(to: address(of: client.pointee), options, resuming: ticket) {
         case .started(let id):
             client.pointee.connection = id
             loop.setSlot(id, Int32(position))
@@ -149,6 +151,9 @@ extension LoadWorker {
         {
             let text = "\(agreed.version), \(agreed.cipher), group \(agreed.group ?? "none")"
             exchange.negotiated.withLock { _ = $0.insert(text) }
+        }
+        if target.resumesTLS, loop.tlsParameters(of: connection)?.isResumed == true {
+            count(.resumedHandshakes, client)
         }
         if let path = target.webSocketPath {
             client.pointee.phase = .upgrading
@@ -251,6 +256,9 @@ extension LoadWorker {
             client.pointee.receivedIDs = PacketIDBits()
         }
         let group = plan.groups[Int(client.pointee.group)]
+        if (group.target ?? plan.target).resumesTLS {
+            state.pointee.tickets[client - clients] = loop.tlsTicket(of: client.pointee.connection)
+        }
         let forgets = groups[Int(client.pointee.group)].forgets
         if !forgets {
             // The birth message takes one place in the broker's window.
@@ -375,25 +383,27 @@ extension LoadWorker {
 
     // MARK: Pings
 
-    /// Runs once a second and pings a fraction of the clients, so that each pings within its keep
-    /// alive.
-    func pingSome() {
-        for number in plan.groups.indices where plan.target(of: number).keepAlive > 0 {
-            let (group, every) = (
-                groups[number], max(Int(plan.target(of: number).keepAlive) * 3 / 4, 1)
-            )
-            for offset in stride(
-                from: state.pointee.pingTick % every, to: Int(group.clientCount), by: every)
-            {
-                let client = clients + Int(group.clientBase) + offset
-                guard client.pointee.phase == .ready else { continue }
-                send(client) { PingEncoding.pingreq(into: &$0) }
-                state.pointee.counters.pings += 1
-            }
+    /// Pings the group's clients that are due, and sets the timer for the next. They take turns at
+    /// even intervals, because pings that arrive together cost a broker less than those of a fleet.
+    func pingDueClients(of number: Int) {
+        let group = groups + number
+        let keepAlive = UInt64(plan.target(of: number).keepAlive)
+        guard keepAlive > 0, group.pointee.clientCount > 0 else { return }
+        let period = max(keepAlive * 3 / 4, 1) * 1_000_000_000
+        let step = period / UInt64(group.pointee.clientCount)
+        let now = loop.now.nanoseconds
+        // However late the timer is, one ping of each client is enough.
+        group.pointee.pingDue = max(group.pointee.pingDue, now - min(now, period - step))
+        while group.pointee.pingDue <= now {
+            let client = clients + Int(group.pointee.clientBase + group.pointee.pingNext)
+            group.pointee.pingNext = (group.pointee.pingNext + 1) % group.pointee.clientCount
+            group.pointee.pingDue += step
+            guard client.pointee.phase == .ready else { continue }
+            send(client) { PingEncoding.pingreq(into: &$0) }
+            state.pointee.counters.pings += 1
         }
-        if ledger != nil { endSlowHandshakes() }
-        state.pointee.pingTick += 1
-        _ = loop.schedule(at: loop.now + .seconds(1), token: Timer.ping)
+        _ = loop.schedule(
+            at: Instant(nanoseconds: group.pointee.pingDue), token: Timer.ping + UInt64(number))
     }
 
     @inline(__always)

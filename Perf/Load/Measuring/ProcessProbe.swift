@@ -91,6 +91,9 @@ package struct CPUSpan: Sendable {
     /// With fewer ticks than this, the kernel's share is unreliable.
     private static let ticksMin = 20.0
 
+    /// See `ProcessProbe.isWhole`.
+    package var isWhole: Bool { probe.isWhole }
+
     /// Returns the total CPU time since the interval began, and the kernel's share of it. The share
     /// is 0 if the interval was too short to tell, because the kernel accounts in ticks of 10 ms.
     package func elapsed() -> (seconds: Double, systemShare: Double) {

@@ -92,6 +92,8 @@ package struct TargetOptions: Sendable {
     package var sources: [IPAddress] = []
     /// If set, connections use TLS.
     package var tls: TLSClientOptions?
+    /// Whether a client offers the TLS ticket of its previous connection.
+    package var resumesTLS = false
     /// The name that the server's certificate must contain.
     package var serverName = "localhost"
     /// The path of a WebSocket; nil for plain MQTT.

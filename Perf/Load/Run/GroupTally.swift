@@ -6,7 +6,7 @@ package struct GroupTally: Sendable, Codable {
     package enum Count: String, CaseIterable, Sendable, Codable, CodingKeyRepresentable {
         case sent, acknowledged, refused, unacknowledged
         case received, lost, dropped, excused, duplicates, violations
-        case connects, failedConnects, disconnects
+        case connects, failedConnects, disconnects, resumedHandshakes, pingResponses
         case refusedLogins, refusedFilters, lostSessions, absent
 
         static let byStage = allCases.filter(\.isByStage)
@@ -15,7 +15,8 @@ package struct GroupTally: Sendable, Codable {
         package var isByStage: Bool {
             switch self {
             case .sent, .acknowledged, .refused, .received, .connects, .failedConnects,
-                .disconnects, .refusedLogins, .refusedFilters, .lostSessions:
+                .disconnects, .resumedHandshakes, .pingResponses, .refusedLogins, .refusedFilters,
+                .lostSessions:
                 true
             case .unacknowledged, .lost, .dropped, .excused, .duplicates, .violations, .absent:
                 false
@@ -29,8 +30,8 @@ package struct GroupTally: Sendable, Codable {
             case .received, .lost, .dropped, .excused, .duplicates, .violations:
                 [.received, .lost, .dropped, .excused]
             case .connects, .failedConnects, .refusedLogins: [.connects, .failedConnects]
-            case .disconnects, .lostSessions: [.connects]
-            case .sent, .refusedFilters, .absent: []
+            case .disconnects, .resumedHandshakes, .lostSessions: [.connects]
+            case .sent, .pingResponses, .refusedFilters, .absent: []
             }
         }
     }

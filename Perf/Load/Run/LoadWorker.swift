@@ -48,8 +48,10 @@ final class LoadWorker: LoopHandler {
     let payloadBytes: Int
 
     enum Timer {
+        /// Added to the number of a group that has a ping due.
         static let ping: UInt64 = 1 << 40
         static let tick: UInt64 = 2 << 40
+        static let handshakes = tick + 1
         /// Added to the position of a client that may read again.
         static let read: UInt64 = 3 << 40
         /// Added to the position of a client that has an acknowledgement due.
@@ -112,7 +114,11 @@ final class LoadWorker: LoopHandler {
 
     func started(_ loop: EventLoop) {
         _ = loop.schedule(at: loop.now + Self.tickTime, token: Timer.tick)
-        _ = loop.schedule(at: loop.now + .seconds(1), token: Timer.ping)
+        if ledger != nil { _ = loop.schedule(at: loop.now + .seconds(1), token: Timer.handshakes) }
+        for group in plan.groups.indices {
+            groups[group].pingDue = loop.now.nanoseconds
+            pingDueClients(of: group)
+        }
     }
 
     func turnEnding() {
@@ -127,7 +133,9 @@ final class LoadWorker: LoopHandler {
 
     func fired(_ token: UInt64) {
         switch token {
-        case Timer.ping: pingSome()
+        case Timer.handshakes:
+            endSlowHandshakes()
+            _ = loop.schedule(at: loop.now + .seconds(1), token: Timer.handshakes)
         case Timer.tick:
             freeStuckLags()
             advanceLedger()
@@ -135,6 +143,7 @@ final class LoadWorker: LoopHandler {
             _ = loop.schedule(at: loop.now + Self.tickTime, token: Timer.tick)
         case Timer.respond...: sendLateResponses(clients + Int(token - Timer.respond))
         case Timer.read...: resumeReading(clients + Int(token - Timer.read))
+        case Timer.ping...: pingDueClients(of: Int(token - Timer.ping))
         default: reopen(Int(token))
         }
     }

@@ -1,4 +1,5 @@
 import Base
+import EventLoops
 import MQTT
 
 /// All mutable state of a loop's clients, apart from the per-client records. It is kept behind a
@@ -40,7 +41,8 @@ struct WorkerState: ~Copyable {
     /// By group, the rates before the current one.
     var earlierPaces: [Int: [Pace]] = [:]
     var stages = StageTallies()
-    var pingTick = 0
+    /// By client, the TLS ticket for its next connection. Empty without `resumesTLS`.
+    var tickets: [Int: TLSTicket] = [:]
     var isFinishing = false
     var finishBy = Instant.distantFuture
 
@@ -99,6 +101,10 @@ struct GroupState {
     var respondsLate = false
     var decodeOptions = DecodeOptions.client(.v311)
     var hasNotedTLS = false
+
+    // Keep-alives: the next client to ping, and when it is due.
+    var pingNext: Int32 = 0
+    var pingDue: UInt64 = 0
 
     // Publishing: values from the plan and the state of the current round.
     var qos = QoS.atMostOnce

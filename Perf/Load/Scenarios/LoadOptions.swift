@@ -41,6 +41,8 @@ package struct LoadOptions: Sendable {
     package var responseTime = ResponseTime()
     /// Whether subscribers use persistent sessions while they are connected.
     package var storesSessions = false
+    /// Whether persistent sessions stay in the broker after the run.
+    package var keepsSessions = false
     /// How long the persistent subscribers are disconnected, in the middle of `duration`.
     package var offline = Duration.zero
     /// Whether subscriber `i` connects to the address after that of publisher `i`.

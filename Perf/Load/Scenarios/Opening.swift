@@ -74,6 +74,7 @@ struct Opening {
     /// Returns a warning if that failed for some; the measurement is not affected.
     func forget(_ group: Int) -> String? {
         close(group)
+        guard !options.keepsSessions else { return nil }
         do {
             try open(group, forgets: true)
         } catch {

@@ -11,6 +11,8 @@ package struct ScenarioResults: Sendable, Codable {
         package var seconds = 0.0
         /// The share of its worst second in which a loop of the generator had work to do.
         package var generatorLoad = 0.0
+        /// See `RunStage.brokerCPUSeconds`.
+        package var brokerCPUSeconds: Double?
         /// By group.
         package var groups: [GroupTally]
     }
@@ -44,6 +46,8 @@ package struct ScenarioResults: Sendable, Codable {
             stages[index].startSeconds = stages[index].startSeconds ?? stage.startSeconds
             stages[index].seconds = max(stages[index].seconds, stage.seconds)
             stages[index].generatorLoad = max(stages[index].generatorLoad, stage.generatorLoad)
+            stages[index].brokerCPUSeconds =
+                stages[index].brokerCPUSeconds ?? stage.brokerCPUSeconds
         }
         peakMemory = [peakMemory, other.peakMemory].compactMap { $0 }.max()
         endedEarly = endedEarly ?? other.endedEarly
@@ -143,9 +147,11 @@ package struct ScenarioResults: Sendable, Codable {
             result.counts[RunStage.deliveriesDue] = tally.latency.count
             return result
         }
-        return RunStage(
+        var summary = RunStage(
             name: stage.name, startSeconds: start, seconds: stage.seconds,
             generatorLoad: stage.generatorLoad, groups: groups)
+        summary.brokerCPUSeconds = stage.brokerCPUSeconds
+        return summary
     }
 }
 

@@ -27,6 +27,8 @@ package final class ScenarioRun {
     private var results: ScenarioResults
     /// The index of the running stage in `results`.
     private var current = 0
+    /// The broker's CPU time in that stage.
+    private var stageCPU: CPUSpan?
     private var load: GeneratorLoad
     private var watch: FailureWatch
 
@@ -121,6 +123,7 @@ package final class ScenarioRun {
         let now = run.now
         endStage(at: now)
         current = stage
+        stageCPU = CPUSpan(of: sampler.broker)
         results.stages[stage].startSeconds = (now - zero).seconds
         run.perform(.stage(stage, at: now))
         return now
@@ -129,6 +132,9 @@ package final class ScenarioRun {
     private func endStage(at now: Instant) {
         guard let start = results.stages[current].startSeconds else { return }
         results.stages[current].seconds = (now - zero).seconds - start
+        if let stageCPU, stageCPU.isWhole {
+            results.stages[current].brokerCPUSeconds = stageCPU.elapsed().seconds
+        }
         measureLoad()
     }
 

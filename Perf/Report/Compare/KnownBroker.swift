@@ -10,8 +10,10 @@ package enum KnownBroker: String, CaseIterable, Sendable {
 
     /// Parses `[NAME:]KIND[=PROGRAM][,OPTION=VALUE…]`. `generator` is the path of `apus-perf`,
     /// which is also the forwarder. `defaultLoops` is the number that `loops=auto` stands for.
+    /// With TLS and `clientAuthorities`, clients need a certificate from a CA in that file.
     package static func spec(
-        _ text: String, usesTLS: Bool, generator: String, defaultLoops: Int
+        _ text: String, usesTLS: Bool, clientAuthorities: String? = nil, generator: String,
+        defaultLoops: Int
     ) throws(ComparisonError) -> BrokerSpec {
         func failure(_ reason: String) -> ComparisonError {
             ComparisonError(subject: "--broker \(text)", reason: reason)
@@ -41,11 +43,12 @@ package enum KnownBroker: String, CaseIterable, Sendable {
         guard let program = kind.find(wanted, generator: generator) else {
             throw failure("program not found; give its path as \(kind.rawValue)=PATH")
         }
+        let tls = usesTLS ? kind.tlsSettings(clientAuthorities: clientAuthorities) : []
         var spec: BrokerSpec =
             switch kind {
-            case .apus: apus(program, options, usesTLS, loops: loops)
-            case .mosquitto: mosquitto(program, usesTLS, option: options.first)
-            case .flashmq: flashMQ(program, usesTLS, threads: loops ?? 1)
+            case .apus: apus(program, options, tls, loops: loops)
+            case .mosquitto: mosquitto(program, tls, option: options.first)
+            case .flashmq: flashMQ(program, tls, threads: loops ?? 1)
             case .rabbitmq: rabbitMQ(program)
             case .nats: nats(program, nodes: nodes ?? 1)
             case .forwarder: BrokerSpec(name: "", start: [program, "forwarder", "-p", "{port}"])
@@ -67,6 +70,33 @@ package enum KnownBroker: String, CaseIterable, Sendable {
         case .mosquitto: [[], ["nodelay=true"], ["nodelay=false"]].contains(options)
         case .rabbitmq, .forwarder: options.isEmpty
         }
+    }
+
+    /// The settings of a listener with TLS, in the broker's own notation.
+    private func tlsSettings(clientAuthorities: String?) -> [String] {
+        let (certificate, key) = ("{data}/certificate.pem", "{data}/key.pem")
+        var settings: [String] = []
+        switch self {
+        case .apus:
+            settings = ["address={host}:{port}", "keys=\(key)", "certificates=\(certificate)"]
+            if let clientAuthorities {
+                settings += ["clientCertificate=required", "authorities=\(clientAuthorities)"]
+            }
+            settings = settings.map { "listeners.tls." + $0 }
+        case .mosquitto:
+            // Started by root, mosquitto would switch to a user that cannot read the key.
+            settings = ["certfile \(certificate)", "keyfile \(key)", "user root"]
+            if let clientAuthorities {
+                settings += ["require_certificate true", "cafile \(clientAuthorities)"]
+            }
+        case .flashmq:
+            settings = ["fullchain \(certificate)", "privkey \(key)"]
+            if let clientAuthorities {
+                settings.append("client_verification_ca_file \(clientAuthorities)")
+            }
+        case .rabbitmq, .nats, .forwarder: break
+        }
+        return settings
     }
 
     private func stores(with options: [String]) -> String {
@@ -114,7 +144,7 @@ package enum KnownBroker: String, CaseIterable, Sendable {
 
     /// The option `nodes` starts a cluster. All other options are passed with `--set`.
     private static func apus(
-        _ program: String, _ options: [String], _ tls: Bool, loops: Int?
+        _ program: String, _ options: [String], _ tls: [String], loops: Int?
     ) -> BrokerSpec {
         var spec = BrokerSpec(name: "", start: [program, "serve", "--data", "{data}/data"])
         spec.version = [program, "--version"]
@@ -122,13 +152,7 @@ package enum KnownBroker: String, CaseIterable, Sendable {
         spec.loops = loops
         spec.poller = value(of: "poller", in: options)
         spec.readySeconds = 60
-        var settings = ["listeners.tcp={host}:{port}"]
-        if tls {
-            settings = [
-                "listeners.tls.address={host}:{port}", "listeners.tls.keys={data}/key.pem",
-                "listeners.tls.certificates={data}/certificate.pem",
-            ]
-        }
+        var settings = tls.isEmpty ? ["listeners.tcp={host}:{port}"] : tls
         if spec.nodes > 1, spec.nodes <= BrokerSpec.nodesMax {
             let members = (1...spec.nodes).map { "127.0.0.\($0):{port2}" }.joined(separator: ",")
             settings += ["listeners.links={host}:{port2}", "cluster.nodes=\(members)"]
@@ -140,13 +164,11 @@ package enum KnownBroker: String, CaseIterable, Sendable {
     }
 
     /// Without TCP_NODELAY, mosquitto takes less CPU at saturation, but can delay a lone message.
-    private static func mosquitto(_ program: String, _ tls: Bool, option: String?) -> BrokerSpec {
+    private static func mosquitto(
+        _ program: String, _ tls: [String], option: String?
+    ) -> BrokerSpec {
         var spec = BrokerSpec(name: "", start: [program, "-c", "{data}/mosquitto.conf"])
-        var lines = ["listener {port} {host}"]
-        // Started by root, mosquitto would switch to a user that cannot read the key.
-        if tls {
-            lines += ["certfile {data}/certificate.pem", "keyfile {data}/key.pem", "user root"]
-        }
+        var lines = ["listener {port} {host}"] + tls
         lines += [
             "allow_anonymous true", "max_inflight_messages 0",
             "max_queued_messages 0", "persistence false", "log_type error",
@@ -161,7 +183,7 @@ package enum KnownBroker: String, CaseIterable, Sendable {
         return spec
     }
 
-    private static func flashMQ(_ program: String, _ tls: Bool, threads: Int) -> BrokerSpec {
+    private static func flashMQ(_ program: String, _ tls: [String], threads: Int) -> BrokerSpec {
         var spec = BrokerSpec(name: "", start: [program, "--config-file", "{data}/flashmq.conf"])
         var lines = [
             "thread_count \(threads)", "allow_anonymous true", "log_level error",
@@ -169,7 +191,7 @@ package enum KnownBroker: String, CaseIterable, Sendable {
             "client_max_write_buffer_size 268435456", "listen {", "protocol mqtt", "port {port}",
             "inet_protocol ip4", "inet4_bind_address {host}", "tcp_nodelay true",
         ]
-        if tls { lines += ["fullchain {data}/certificate.pem", "privkey {data}/key.pem"] }
+        lines += tls
         spec.files = ["flashmq.conf": lines.joined(separator: "\n") + "\n}\n"]
         spec.version = [program, "--version"]
         spec.loops = threads

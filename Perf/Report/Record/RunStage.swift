@@ -19,6 +19,8 @@ package struct RunStage: Sendable, Equatable, Codable {
     package var seconds: Double
     /// The share of its worst second in which a loop of the generator had work to do.
     package var generatorLoad: Double
+    /// The CPU time of the broker's processes. Absent if they are unknown, or if one has exited.
+    package var brokerCPUSeconds: Double?
     /// The groups that did anything.
     package var groups: [RunGroup]
 
@@ -63,6 +65,7 @@ package struct RunStage: Sendable, Equatable, Codable {
         case name, seconds, groups
         case startSeconds = "start_seconds"
         case generatorLoad = "generator_load"
+        case brokerCPUSeconds = "broker_cpu_seconds"
     }
 }
 

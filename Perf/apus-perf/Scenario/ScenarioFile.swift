@@ -25,7 +25,7 @@ struct ScenarioFile {
         scenario.name = try root.text("name") ?? String(path.split(separator: "/").last ?? "")
         scenario.drain = try root.duration("drain") ?? scenario.drain
         scenario.pidFile = try root.path("pidFile")
-        scenario.keepsSessions = try root.flag("keepSessions") ?? false
+        scenario.keepsSessions = try root.flag("keepSessions") ?? common.keepSessions
         guard let groups = try root.fields("groups", nil)?.entries,
             (1...Self.groupsMax).contains(groups.count)
         else {

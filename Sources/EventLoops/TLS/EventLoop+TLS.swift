@@ -31,7 +31,10 @@ extension EventLoop {
     func startClientHandshake(_ index: Int32, _ pendingTLSConnect: PendingTLSConnect) {
         let record = table[index]
         record.pointee.stage = .handshake
-        guard let slot = tls.open(pendingTLSConnect.tls, serverName: pendingTLSConnect.serverName)
+        guard
+            let slot = tls.open(
+                pendingTLSConnect.tls, serverName: pendingTLSConnect.serverName,
+                resuming: pendingTLSConnect.ticket)
         else {
             record.pointee.stage = .open
             return beginClose(
@@ -318,6 +321,11 @@ extension EventLoop {
         guard let record = table.find(connection), record.pointee.stage == .sealed
         else { return nil }
         return tls.agreement(record.pointee.stageSlot)
+    }
+
+    /// The ticket of an outgoing TLS connection from which data has been read.
+    package func tlsTicket(of connection: ConnectionID) -> TLSTicket? {
+        sealedSlot(of: connection).flatMap { tls.ticket($0) }
     }
 
     /// This loop's TLS counters.

@@ -252,6 +252,37 @@ class ScenarioTests(harness.ClusterTest):
         path = self.file("transport: wss\n    tls: {authorities: server.crt, group: P-384}")
         self.expect(self.launch(path, address=self.node.listeners["web"]), 0, "group secp384r1")
 
+    def end_of(self, text, *arguments, address=None):
+        """The `end` line of a run that passes."""
+        runs = self.cluster.write("runs.jsonl", "")
+        self.expect(self.launch(self.file(text=text), "--json", runs, *arguments, address=address), 0, "passed")
+        return json.loads(runs.read_text().splitlines()[-1])
+
+    def test_returning_clients_resume_their_tls_sessions_only_if_asked(self):
+        text = """groups:
+  devices: {count: 4, transport: wss, tls: {authorities: server.crt}}
+stages: [{connect: devices}, {disconnect: devices}, {connect: devices}, {disconnect: devices}, {connect: devices}]
+"""
+        for flags, resumed in ([], 0), (["--tls-resume"], 8):
+            counts = self.end_of(text, *flags, address=self.node.listeners["web"])["groups"][0]["counts"]
+            self.assertEqual((counts["connects"], counts["resumedHandshakes"]), (12, resumed))
+
+    def test_a_stage_counts_its_pings_and_has_the_cpu_time_of_a_known_broker(self):
+        text = """groups:
+  devices: {count: 4, keepAlive: 2s}
+stages: [{connect: devices}, {name: idle, duration: 3s}]
+thresholds: [devices.pingResponses > 0 during idle, disconnects >= 0]
+"""
+        self.assertGreater(self.end_of(text, "--pid", str(self.node.process.pid))["stages"][1]["broker_cpu_seconds"], 0)
+        self.assertNotIn("broker_cpu_seconds", self.end_of(text)["stages"][1])
+
+    def test_persistent_sessions_stay_only_with_keep_sessions(self):
+        text = ECHO.replace("FIELDS", "session: persistent")
+        for prefix, flags in ("deleted", []), ("kept", ["--keep-sessions"]):
+            self.end_of(text, "--prefix", prefix, *flags)
+            self.assertEqual(f"{prefix}-devices-1" in self.node.ctl("sessions", "list").stdout, bool(flags))
+        self.end_of(text, "--prefix", "kept")
+
     def test_an_interrupted_run_prints_its_results(self):
         run = self.launch(self.file(text=ECHO.replace("drain: 3s", "  - duration: 1h")))
         self.wait_for_stage(run, "hold")
