@@ -45,7 +45,7 @@ class SlowNodeTests(unittest.TestCase):
         devices = [front.connect(f"device-{number}", user="fleet/user", clean=False, timeout=PATIENCE_SECONDS)
                    for number in range(DEVICE_COUNT)]
         for number, device in enumerate(devices):
-            self.enterContext(device)
+            self.addCleanup(device.close)
             self.assertEqual(device.subscribe(f"own/{number}"), 1)
 
         self.is_slow = True
