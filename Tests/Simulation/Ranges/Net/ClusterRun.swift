@@ -199,11 +199,7 @@ package final class ClusterRun {
             node.syncLatency = 10 + random.below(150)
             later(100...1_000) { _ in node.syncLatency = 1 }
         case .clockStep: node.setWallClock(by: random.below(4_000) - 2_000)
-        case .split:
-            if plan.faults.contains(.crash), random.chance(percent: 50) {
-                splitCrashPoint = SplitStep.allCases.randomElement(using: &random)
-            }
-            return split()
+        case .split: return splitAndMaybeCrash()
         case .bitFlip: return flip(node)
         case .absence:
             node.stop(losesPower: random.chance(percent: 30))
@@ -306,6 +302,16 @@ package final class ClusterRun {
             net.network.part(right.id, from: left.id)
         }
         later(200...1_500) { $0.network.joinAll() }
+    }
+
+    /// Only a split that was proposed arms a crash. A node repeats a split when it replays its log,
+    /// so a crash for each failed attempt could keep the cluster without leaders for good.
+    private func splitAndMaybeCrash() -> Bool {
+        let crashes = plan.faults.contains(.crash) && random.chance(percent: 50)
+        let step = crashes ? SplitStep.allCases.randomElement(using: &random) : nil
+        guard split() else { return false }
+        splitCrashPoint = step ?? splitCrashPoint
+        return true
     }
 
     /// Proposes a split. The split is counted when it is applied.
