@@ -42,7 +42,9 @@ package struct RestoreTarget {
     private static func fill(
         _ directory: DataDirectory, _ load: (StateLoader) throws(StoreError) -> [AppliedState]
     ) throws(StoreError) {
-        let loader = StateLoader(try RocksStateStore(directory.statePath))
+        let store = try RocksStateStore(directory.statePath)
+        if directory.format.dividesLargeValues { store.divideLargeValues() }
+        let loader = StateLoader(store)
         try loader.finish(try load(loader))
     }
 
