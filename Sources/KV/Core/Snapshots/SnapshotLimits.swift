@@ -8,6 +8,8 @@ package enum SnapshotLimits {
     /// later.
     package static let sendingMax = 4
     package static let receivingMax = 4
+    /// No further rows are read for the workers' machines while this many bytes wait for them.
+    static let loadingBytesMax: UInt64 = 4 << 20
     /// The free disk space below which a node accepts no large snapshot of a new replica. Its log,
     /// its checkpoints and its next start need that space.
     package static let freeBytesMin: UInt64 = 256 << 20

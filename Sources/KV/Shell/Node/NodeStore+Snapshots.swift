@@ -27,10 +27,7 @@ extension NodeStore {
     }
 
     func load(_ bounds: KeyBounds, for worker: WorkerIndex) {
-        snapshots.run { [responses] stage throws(StoreError) in
-            let rows = try stage.rows(in: bounds)
-            responses.put(.rows(rows), worker: worker, token: 0)
-        }
+        snapshots.load(bounds) { [responses] in responses.put(.rows($0), worker: worker, token: 0) }
     }
 }
 

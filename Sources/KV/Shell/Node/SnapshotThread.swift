@@ -11,6 +11,9 @@ final class SnapshotThread: @unchecked Sendable {
     private let stage: SnapshotStage
     private let thread = BlockingPool(threadCount: 1, queueLimit: 1_024)
     private let repair: StateRepair
+    /// The bytes of the rows that the workers have not loaded yet.
+    private let loadingBytes = AtomicCells(count: 1)
+    private let isStopping = Guarded(false)
 
     init(_ store: any StateStore, _ repair: StateRepair) {
         stage = SnapshotStage(store)
@@ -28,5 +31,24 @@ final class SnapshotThread: @unchecked Sendable {
         invariant(isTaken, "the snapshot queue is full despite `SnapshotLimits`")
     }
 
-    func stop() { thread.stop() }
+    /// Reads rows for a worker, which must call `finishLoading` in its next turn. A machine needs
+    /// whole values, so many workers could otherwise each hold a large one.
+    func load(_ bounds: KeyBounds, then deliver: @escaping @Sendable (StateRows) -> Void) {
+        run { [self] stage throws(StoreError) in
+            while loadingBytes.load(0) >= SnapshotLimits.loadingBytesMax {
+                if isStopping.withLock({ $0 }) { return }
+                BlockingPool.pause(LargeMemory.pollInterval)
+            }
+            let rows = try stage.rows(in: bounds)
+            loadingBytes.add(0, UInt64(rows.bytes.count))
+            deliver(rows)
+        }
+    }
+
+    func finishLoading(_ rows: StateRows) { loadingBytes.subtract(0, UInt64(rows.bytes.count)) }
+
+    func stop() {
+        isStopping.withLock { $0 = true }
+        thread.stop()
+    }
 }

@@ -90,7 +90,9 @@ package final class StateStoreClient: StateStorePort {
             case .checkpointWritten: host.completeCheckpoint()
             case .checkpointWanted: host.requestCheckpoint()
             case .installed(let range, let state): host.completeInstall(range, state)
-            case .rows(let rows): host.completeLoad(rows)
+            case .rows(let rows):
+                host.completeLoad(rows)
+                store.snapshots.finishLoading(rows)
             case .removed(let range): host.completeRemoval(range)
             case .checksum(let result): host.completeChecksum(ticket, result)
             }
