@@ -92,7 +92,9 @@ struct BackupTests {
     func unwritten(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         func row() -> (key: [UInt8], value: [UInt8]) {
-            let size = random.below(seed % 2 == 0 ? 20 : BackupLimits.partBytesMax / 4)
+            var size = random.below(seed % 2 == 0 ? 20 : BackupLimits.partBytesMax / 4)
+            // Such a value is read in pieces.
+            if seed % 4 == 0, random.chance(percent: 20) { size += BackupLimits.partBytesMax }
             return (
                 [UInt8(random.below(110))], Array(repeating: UInt8(random.below(256)), count: size)
             )
@@ -137,6 +139,23 @@ struct BackupTests {
         var values: [[UInt8]] = []
         StateRows(bytes: bytes, count: 2, next: nil).forEach { values.append($1.array) }
         #expect(values == [large, [2]])
+    }
+
+    @Test("an export without changes opens once the store has its index and its bounds")
+    func stored() throws {
+        let exports = StateExports(try store([([1], [7])]))
+        func open(through index: UInt64, end: UInt8) throws -> StateExports.Opening {
+            let bounds = KeyBounds(start: [], end: [end])
+            var state = AppliedState(
+                RangeDescriptor(id: range, bounds: bounds, leader: nil, voters: []))
+            state.logIndex = 5
+            let source = StateExports.Source(state: state, storedThrough: index)
+            return try exports.open(1, of: source, within: .all, now: .zero)
+        }
+        #expect(try open(through: 2, end: 100) == .early)
+        #expect(try open(through: 1, end: 50) == .outdated)
+        #expect(try open(through: 1, end: 100) == .opened)
+        #expect(try exports.read(1, at: 0, now: .zero)?.bytes.last == 7)
     }
 
     @Test("the number of exports is limited, and abandoned ones are closed")

@@ -143,6 +143,35 @@ struct SnapshotStageTests {
         }
     }
 
+    @Test("a part may end at any byte, but the last one not within a value", arguments: 1...9)
+    func endsAnywhere(partBytes: Int) throws {
+        let (from, to) = (MemoryStateStore(), MemoryStateStore())
+        let rows: [(key: [UInt8], value: [UInt8])] = (0..<12).map { number in
+            ([StoreKind.inbox.rawValue, UInt8(number)], Array(0..<UInt8(number)))
+        }
+        try Self.fill(from, [Self.state(Self.range, .all, index: 90)], rows)
+        let (source, target) = (SnapshotStage(from), SnapshotStage(to))
+        var stream: [UInt8] = []
+        while let part = try source.read(Self.range, number: 5, at: UInt64(stream.count)) {
+            stream += part.bytes
+            if part.isLast { break }
+        }
+        func send(_ count: Int) throws -> [SnapshotIntake.Verdict] {
+            try stride(from: 0, to: count, by: partBytes).map { start in
+                let end = min(start + partBytes, count)
+                let part = SnapshotPart(
+                    position: LogPosition(index: 90, term: 3), offset: UInt64(start),
+                    sum: Checksum.crc32c(Array(stream[..<end])), isLast: end == count,
+                    bytes: Array(stream[start..<end]))
+                return try target.take(part, of: Self.range, number: 5)
+            }
+        }
+        #expect(try send(stream.count - 1).last == .refused("ends within a row"))
+        #expect(try send(stream.count).last == .complete(Self.history))
+        #expect(try target.install(Self.range, replacing: nil) != nil)
+        #expect(try to.all() == from.all())
+    }
+
     @Test("an incoming snapshot is discarded when the disk is low on space")
     func leavesRoom() throws {
         let rig = try Rig(.memory)

@@ -31,6 +31,13 @@ func pages(of view: any StateView, _ bounds: KeyBounds, _ limits: ScanLimits) th
     while true {
         let rows = try view.scan(bounds, limits)
         rows.forEach { found += [$0.array, $1.array] }
+        if let value = rows.omitted {
+            // The pieces begin and end inside chunks.
+            let pieces = try stride(from: 0, to: value.length, by: 100_001).map {
+                try view.read($0..<min($0 + 100_001, value.length), of: value)
+            }
+            found += [value.key, pieces.reduce([], +)]
+        }
         guard let next = rows.next else { return found }
         bounds.start = next
     }
@@ -67,6 +74,9 @@ struct StateStoreTests {
                 loaded += [key.array, value.array]
                 return nil
             }
+            let omitting = ScanLimits(bytesMax: 500_000, rowsMax: 3, valueBytesMax: 300_000)
+            #expect(try store.all(.all, omitting) == model.all(), "round \(round)")
+            #expect(try pages(of: view, .all, omitting) == old, "round \(round)")
             let agreement = try [
                 store.all() == model.all(), loaded == model.all(),
                 store.get(keys, bytesMax: 300_000) == model.get(keys, bytesMax: 300_000),
@@ -74,6 +84,28 @@ struct StateStoreTests {
             ]
             #expect(agreement == [true, true, true, true], "round \(round)")
         }
+    }
+
+    @Test(
+        "a value may be written in pieces, and a scan omits it if it is divided",
+        arguments: [true, false], [1_000, 65_536, 300_000])
+    func writesPieces(divides: Bool, pieceBytes: Int) throws {
+        let directory = try TemporaryDirectory()
+        let store = try RocksStateStore(directory.file("state"))
+        if divides { store.divideLargeValues() }
+        let (key, later): ([UInt8], [UInt8]) = ([1], [2])
+        let value = (0..<400_001).map { UInt8($0 % 251) }
+        let intake = try store.beginIntake()
+        intake.beginValue(of: key.span.bytes, length: value.count)
+        for start in stride(from: 0, to: value.count, by: pieceBytes) {
+            Array(value[start...].prefix(pieceBytes)).withRawSpan { intake.extend(by: $0) }
+        }
+        later.withRawSpan { intake.put($0, $0) }
+        try intake.finish()
+        #expect(try store.all() == [key, value, later, later])
+        let rows = try store.scan(.all, ScanLimits(bytesMax: 100, rowsMax: 9, valueBytesMax: 100))
+        #expect(rows.omitted == (divides ? OmittedValue(key: key, length: value.count) : nil))
+        #expect(rows.bytes.isEmpty == divides)
     }
 
     @Test("chunks count for their range, and go with their value")

@@ -54,7 +54,7 @@ enum BackupEndpoint {
             case .notLeader(let leader?)?: target = .address(leader)
             case .waiting(let address, let next)?:
                 (target, barrier) = (.address(address), next)
-                problem = "has no quorum"
+                problem = next.index == nil ? "has no quorum" : "waits for its disk"
             case .notLeader?, .part?, .closed?, .refused?, .failed?, nil: break
             }
             await client.pause(pollInterval)

@@ -39,6 +39,10 @@ extension RangeHost {
             requestCheckpoint()
             return nil
         }
+        if let index = barrier.index, checkpointer.isAboutToStoreRecords {
+            if replica.coveredIndex < index { requestCheckpoint() }
+            return StateExports.Source(state: AppliedState(replica), storedThrough: index)
+        }
         let changes = checkpointer.copyChanges(of: replica.descriptor, among: replicas)
         return StateExports.Source(state: AppliedState(replica), changes: changes)
     }

@@ -4,17 +4,30 @@ import Base
 /// from a point-in-time view of the state store and a copy of the changes that it lacks. It thus
 /// needs no disk space. Later splits and leader changes do not affect it.
 ///
+/// Changes with large records are not copied. The export then has only the view, and must wait for
+/// a checkpoint.
+///
 /// Used by one thread at a time. Bounded by `BackupLimits.exportsMax`; each export holds those
-/// changes, and the rows of one part, or one row if that is larger.
+/// changes and a `RowStream`.
 package final class StateExports {
     /// A replica at one log index, as far as the state store does not have it.
     package struct Source: Sendable {
         package let state: AppliedState
-        let changes: UnwrittenChanges
+        let changes: UnwrittenChanges?
+        /// The index that the store must contain.
+        let neededIndex: UInt64
 
         package init(state: AppliedState, changes: UnwrittenChanges) {
             self.state = state
             self.changes = changes
+            neededIndex = 0
+        }
+
+        /// The replica at whichever index the store has, from `index` on.
+        package init(state: AppliedState, storedThrough index: UInt64) {
+            self.state = state
+            changes = nil
+            neededIndex = index
         }
     }
 
@@ -23,6 +36,8 @@ package final class StateExports {
         case opened
         /// The store has gone beyond the source since it was copied.
         case outdated
+        /// The store has not reached the source yet.
+        case early
         case tooMany
     }
 
@@ -38,9 +53,7 @@ package final class StateExports {
     }
 
     private struct Export {
-        var rows: RangeRows
-        /// Bytes that have been read but not returned yet.
-        var waiting: ArraySlice<UInt8> = []
+        var rows: RowStream
         /// The number of bytes returned so far.
         var offset: UInt64 = 0
         var usedAt: Instant
@@ -64,9 +77,13 @@ package final class StateExports {
             throw StoreError(.corruption, "state", "the metadata of \(range.id) is damaged")
         }
         guard state.logIndex <= source.state.logIndex else { return .outdated }
+        guard state.logIndex >= source.neededIndex else { return .early }
+        // Only the changes could bring the rows from before a split up to date.
+        if source.changes == nil, state.descriptor.bounds != range.bounds { return .outdated }
         let bounds = AppliedState.stored(range.bounds.intersection(keys), of: range.id.store)
         let rows = RangeRows(in: bounds, of: view, with: source.changes)
-        exports[number] = Export(rows: rows, usedAt: now)
+        exports[number] = Export(
+            rows: RowStream(rows, partBytesMax: BackupLimits.partBytesMax), usedAt: now)
         return .opened
     }
 
@@ -77,15 +94,10 @@ package final class StateExports {
     ) throws(StoreError) -> Part? {
         guard exports[number]?.offset == offset, var export = exports.removeValue(forKey: number)
         else { return nil }
-        while export.waiting.isEmpty, !export.rows.isAtEnd {
-            let limits = ScanLimits(bytesMax: BackupLimits.partBytesMax, rowsMax: .max)
-            export.waiting = try export.rows.next(limits).bytes[...]
-        }
-        let bytes = Array(export.waiting.prefix(BackupLimits.partBytesMax))
-        export.waiting = export.waiting.dropFirst(bytes.count)
+        let bytes = try export.rows.next()
         export.offset += UInt64(bytes.count)
         export.usedAt = now
-        let isLast = export.waiting.isEmpty && export.rows.isAtEnd
+        let isLast = export.rows.isAtEnd
         if !isLast { exports[number] = export }
         return Part(bytes: bytes, isLast: isLast)
     }

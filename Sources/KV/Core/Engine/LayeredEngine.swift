@@ -34,6 +34,7 @@ package final class LayeredEngine: Engine {
     /// The memory used by the changes since the last freeze.
     package var byteCount: Int { top.byteCount }
     var holdsRecords: Bool { top.recordCount > 0 }
+    var holdsFrozenRecords: Bool { (frozen?.recordCount ?? 0) > 0 }
     package var heldBytes: Int { top.heldBytes }
 
     /// Copies the changes since the last freeze, in the layout of `UnwrittenChanges.latest`.

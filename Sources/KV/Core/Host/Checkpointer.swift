@@ -159,6 +159,12 @@ struct Checkpointer: ~Copyable {
     /// Whether the next checkpoint releases `LargeRecord`s.
     var holdsRecords: Bool { layers.contains { $0.holdsRecords } }
 
+    /// Whether unwritten changes have `LargeRecord`s, and the disk can take their checkpoint.
+    var isAboutToStoreRecords: Bool {
+        (holdsRecords || layers.contains(where: \.holdsFrozenRecords))
+            && !isStoreFailing && storePort?.isDiskFull == false
+    }
+
     /// Whether a checkpoint is being written.
     var isWriting: Bool { checkpoint != nil }
 

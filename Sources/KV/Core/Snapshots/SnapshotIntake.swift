@@ -4,7 +4,7 @@ import Base
 /// arrived.
 ///
 /// Used by one thread at a time. Every part is validated. An invalid part ends the intake and
-/// leaves the store unchanged. Memory use is the one row that is still incomplete.
+/// leaves the store unchanged. It holds one part, because it passes each value on as it arrives.
 package final class SnapshotIntake {
     /// The result of receiving a part.
     package enum Verdict: Equatable, Sendable {
@@ -24,8 +24,10 @@ package final class SnapshotIntake {
     private let rows: any StateIntake
     private var offset: UInt64 = 0
     private var sum: UInt32 = 0
-    /// The start of a row whose end has not arrived yet.
+    /// The start of the metadata, or of a row whose key has not arrived whole.
     private var pending: [UInt8] = []
+    /// How many bytes of the last value have not arrived yet.
+    private var missingCount = 0
     private var lastKey: [UInt8] = []
     private(set) var isComplete = false
 
@@ -46,7 +48,9 @@ package final class SnapshotIntake {
         do throws(Refusal) {
             try takeRows(part.position)
             guard part.isLast else { return .more }
-            guard let state, pending.isEmpty else { throw Refusal(reason: "ends within a row") }
+            guard let state, pending.isEmpty, missingCount == 0 else {
+                throw Refusal(reason: "ends within a row")
+            }
             isComplete = true
             return .complete(state.history)
         } catch {
@@ -54,7 +58,7 @@ package final class SnapshotIntake {
         }
     }
 
-    /// Consumes the complete rows at the start of `pending`.
+    /// Consumes `pending`, up to a row whose key is incomplete.
     private func takeRows(_ position: LogPosition) throws(Refusal) {
         let all = pending
         let bytes = all.span.bytes
@@ -68,17 +72,23 @@ package final class SnapshotIntake {
             try takeHead(bytes.extracting(row.range), position)
         }
         var taken = reader.offset
-        while let (key, value) = try nextRow(bytes, &reader) {
-            try takeRow(bytes.extracting(key.range), bytes.extracting(value.range))
+        if missingCount > 0, let piece = try? reader.take(min(missingCount, all.count - taken)) {
+            extendValue(by: bytes.extracting(piece.range))
             taken = reader.offset
         }
-        pending.removeFirst(taken)
+        while let (key, length) = try nextRow(bytes, &reader),
+            let value = try? reader.take(min(length, all.count - reader.offset))
+        {
+            try takeRow(bytes.extracting(key.range), bytes.extracting(value.range), length: length)
+            taken = reader.offset
+        }
+        pending = Array(all[taken...])
     }
 
-    /// Parses the next row. Returns nil if it is incomplete.
+    /// Parses the next row up to its value. Returns nil if that much has not arrived.
     private func nextRow(
         _ bytes: RawSpan, _ reader: inout ByteReader
-    ) throws(Refusal) -> (key: ByteRange, value: ByteRange)? {
+    ) throws(Refusal) -> (key: ByteRange, length: Int)? {
         guard let keyCount = try? reader.readUInt32(bytes),
             let valueCount = try? reader.readUInt32(bytes)
         else { return nil }
@@ -87,10 +97,8 @@ package final class SnapshotIntake {
         {
             throw Refusal(reason: "has an oversized row of \(keyCount) + \(valueCount) bytes")
         }
-        guard let key = try? reader.take(Int(keyCount)),
-            let value = try? reader.take(Int(valueCount))
-        else { return nil }
-        return (key, value)
+        guard let key = try? reader.take(Int(keyCount)) else { return nil }
+        return (key, Int(valueCount))
     }
 
     private func takeHead(_ row: RawSpan, _ position: LogPosition) throws(Refusal) {
@@ -102,12 +110,21 @@ package final class SnapshotIntake {
         own.key.withRawSpan { key in own.value.withRawSpan { rows.put(key, $0) } }
     }
 
-    private func takeRow(_ key: RawSpan, _ value: RawSpan) throws(Refusal) {
+    /// `value` is the start of `length` bytes.
+    private func takeRow(_ key: RawSpan, _ value: RawSpan, length: Int) throws(Refusal) {
         guard let state, state.storedBounds.contains(key), KeyOrder.compare(lastKey, key) < 0 else {
             throw Refusal(reason: "has a key that is out of bounds or out of order")
         }
         lastKey = key.array
-        rows.put(key, value)
+        if value.byteCount == length { return rows.put(key, value) }
+        rows.beginValue(of: key, length: length)
+        missingCount = length
+        extendValue(by: value)
+    }
+
+    private func extendValue(by piece: RawSpan) {
+        rows.extend(by: piece)
+        missingCount -= piece.byteCount
     }
 
     /// Atomically and durably replaces the rows within `bounds` with the snapshot's rows.

@@ -35,31 +35,30 @@ package struct SnapshotPart: Equatable, Sendable {
 
 /// Reads a point-in-time view of a range's applied state, part by part, for another node.
 ///
-/// Used by one thread at a time. Memory use is the rows of one part, or one row if that is larger.
+/// Used by one thread at a time. It holds the last part and a `RowStream`.
 package final class SnapshotSource {
     package let position: LogPosition
-    private let view: any StateView
-    /// Bytes that have been read but not returned yet.
-    private var waiting: [UInt8]
-    private var start = 0
-    /// The keys that remain to be read.
-    private var rest: KeyBounds?
+    /// The bytes before the rows. They share no part with the rows.
+    private let head: [UInt8]
+    private var rows: RowStream
     /// The most recent part, kept because it may be requested again.
     private var last: SnapshotPart?
 
     /// Nil if the store has no such range.
     package init?(of range: RangeID, in store: any StateStore) throws(StoreError) {
-        view = try store.snapshot(of: .all)
+        let view = try store.snapshot(of: .all)
         guard let row = try view.get(AppliedState.key(range)) else { return nil }
         guard let state = try? AppliedState(row.span.bytes) else {
             throw StoreError(.corruption, "state", "the metadata of \(range) is damaged")
         }
         position = LogPosition(index: state.logIndex, term: state.logTerm)
-        rest = state.storedBounds
+        rows = RowStream(
+            RangeRows(in: state.storedBounds, of: view, with: nil),
+            partBytesMax: SnapshotLimits.partBytesMax)
         var head = ByteWriter(capacity: row.count + 8)
         head.append(SnapshotPart.formatVersion)
         head.append(lengthPrefixed32: row.span.bytes)
-        waiting = head.array
+        self.head = head.array
     }
 
     /// The part that starts at `offset`, which must be the next part or the most recent one. Nil
@@ -67,20 +66,13 @@ package final class SnapshotSource {
     package func part(at offset: UInt64) throws(StoreError) -> SnapshotPart? {
         if let last, last.offset == offset { return last }
         guard offset == last?.end ?? 0, last?.isLast != true else { return nil }
-        if start == waiting.count, let bounds = rest {
-            let rows = try view.scan(
-                bounds, ScanLimits(bytesMax: SnapshotLimits.partBytesMax, rowsMax: .max))
-            waiting = rows.bytes
-            start = 0
-            rest = rows.next.map { KeyBounds(start: $0, end: bounds.end) }
-        }
-        let end = min(start + SnapshotLimits.partBytesMax, waiting.count)
-        let bytes = Array(waiting[start..<end])
-        start = end
+        let bytes =
+            offset < head.count
+            ? Array(head[Int(offset)...].prefix(SnapshotLimits.partBytesMax)) : try rows.next()
         let part = SnapshotPart(
             position: position, offset: offset,
             sum: Checksum.crc32c(bytes, from: last?.sum ?? 0),
-            isLast: end == waiting.count && rest == nil, bytes: bytes)
+            isLast: rows.isAtEnd, bytes: bytes)
         last = part
         return part
     }

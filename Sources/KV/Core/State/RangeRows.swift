@@ -8,18 +8,18 @@ struct RangeRows {
     /// A stored key and its new value, or nil if the row was deleted.
     private typealias Change = (key: [UInt8], value: [UInt8]?)
 
-    private let view: any StateView
+    let view: any StateView
     /// The keys that remain to be read; nil at the end.
     private var rest: KeyBounds?
     /// The changes within `rest`, in key order.
     private var changes: ArraySlice<Change>
 
     /// `bounds` are stored keys. `view` must not contain any later change than `unwritten`.
-    init(in bounds: KeyBounds, of view: any StateView, with unwritten: UnwrittenChanges) {
+    init(in bounds: KeyBounds, of view: any StateView, with unwritten: UnwrittenChanges?) {
         self.view = view
         rest = bounds
         var newest: [[UInt8]: [UInt8]?] = [:]
-        unwritten.forEach { key, value in
+        unwritten?.forEach { key, value in
             if bounds.contains(key) { newest.updateValue(value(), forKey: key) }
         }
         changes = newest.sorted { KeyOrder.compare($0.key, $1.key) < 0 }[...]
@@ -49,6 +49,8 @@ struct RangeRows {
     private static func merge(
         _ stored: StateRows, _ changes: ArraySlice<Change>, before end: [UInt8]?
     ) -> StateRows {
+        // Only the last change can replace an omitted value.
+        let lastKey = changes.last?.key
         var (changes, count) = (changes, 0)
         var writer = ByteWriter(capacity: stored.bytes.count + 256)
         func append(_ key: RawSpan, _ value: RawSpan) {
@@ -69,6 +71,10 @@ struct RangeRows {
             if !isChanged { append(key, value) }
         }
         while !changes.isEmpty { appendChange() }
-        return StateRows(bytes: writer.array, count: count, next: end)
+        var merged = StateRows(bytes: writer.array, count: count, next: end)
+        if let value = stored.omitted, end == stored.next, value.key != lastKey {
+            merged.omit(value)
+        }
+        return merged
     }
 }

@@ -5,11 +5,14 @@ package struct ScanLimits: Equatable, Sendable {
     /// Counts keys, values and eight bytes per row. At least one row is returned, however large.
     package var bytesMax: Int
     package var rowsMax: Int
+    /// A longer value ends the scan as an `OmittedValue`, if the store can read it in pieces.
+    package var valueBytesMax: Int
 
-    package init(bytesMax: Int, rowsMax: Int) {
+    package init(bytesMax: Int, rowsMax: Int, valueBytesMax: Int = .max) {
         invariant(bytesMax > 0 && rowsMax > 0, "bad scan limits: \(bytesMax) B, \(rowsMax) rows")
         self.bytesMax = bytesMax
         self.rowsMax = rowsMax
+        self.valueBytesMax = valueBytesMax
     }
 }
 
@@ -20,6 +23,10 @@ package protocol StateView: AnyObject, Sendable {
     func get(_ keys: [[UInt8]]) throws(StoreError) -> [[UInt8]?]
 
     func scan(_ bounds: KeyBounds, _ limits: ScanLimits) throws(StoreError) -> StateRows
+
+    /// The bytes at these offsets of a value that a scan has omitted. The view must not have
+    /// changed since.
+    func read(_ offsets: Range<Int>, of value: OmittedValue) throws(StoreError) -> [UInt8]
 }
 
 /// Receives the changes of one checkpoint.
@@ -36,6 +43,9 @@ package protocol StateWriter: AnyObject {
 /// A writer for rows that arrive over time. They take effect atomically in `finish`, or not at all
 /// if the writer is released first.
 package protocol StateIntake: StateWriter {
+    /// Like `put`, for a value that arrives in pieces. Until it is complete, call only `extend`.
+    func beginValue(of key: RawSpan, length: Int)
+    func extend(by piece: RawSpan)
     /// Adds all rows to the store. They are durable on return.
     func finish() throws(StoreError)
 }

@@ -21,19 +21,33 @@ extension RocksStateStore {
         }
     }
 
+    func read(_ offsets: Range<Int>, of value: OmittedValue, snapshot: OpaquePointer?)
+        throws(StoreError) -> [UInt8]
+    {
+        var bytes: [UInt8] = []
+        try appendChunks(of: value.key, at: offsets, to: &bytes, snapshot: snapshot)
+        return bytes
+    }
+
+    /// Appends the bytes at these offsets of a value.
     func appendChunks(
-        of key: [UInt8], length: Int, to bytes: inout [UInt8], snapshot: OpaquePointer?
+        of key: [UInt8], at offsets: Range<Int>, to bytes: inout [UInt8], snapshot: OpaquePointer?
     ) throws(StoreError) {
-        let end = bytes.count + length
+        let end = bytes.count + offsets.count
+        let first = offsets.lowerBound / ValueChunks.chunkBytes
+        var skipped = offsets.lowerBound % ValueChunks.chunkBytes
         let bounds = KeyBounds(
-            start: ValueChunks.key(ofChunk: 0, of: key),
-            end: ValueChunks.key(ofChunk: ValueChunks.count(length: length), of: key))
+            start: ValueChunks.key(ofChunk: first, of: key),
+            end: ValueChunks.key(ofChunk: ValueChunks.count(length: offsets.upperBound), of: key))
         bytes.reserveCapacity(end)
         try withIterator(over: bounds, snapshot: snapshot) { iterator in
             while rocksdb_iter_valid(iterator) != 0 {
                 var count = 0
-                let chunk = rocksdb_iter_value(iterator, &count)
-                bytes.append(contentsOf: UnsafeRawBufferPointer(start: chunk, count: count))
+                let start = rocksdb_iter_value(iterator, &count)
+                let chunk = UnsafeRawBufferPointer(start: start, count: count)
+                let wanted = chunk.dropFirst(skipped).prefix(end - bytes.count)
+                bytes.append(contentsOf: UnsafeRawBufferPointer(rebasing: wanted))
+                skipped = 0
                 rocksdb_iter_next(iterator)
             }
         }
@@ -41,7 +55,7 @@ extension RocksStateStore {
     }
 
     /// Puts the whole values into the rows of a scan, which then may end earlier.
-    func joinChunks(in rows: StateRows, bytesMax: Int, snapshot: OpaquePointer)
+    func joinChunks(in rows: StateRows, _ limits: ScanLimits, snapshot: OpaquePointer)
         throws(StoreError) -> StateRows
     {
         var joined = StateRows(bytes: [], count: 0, next: nil)
@@ -49,8 +63,11 @@ extension RocksStateStore {
         rows.forEach { key, row in
             guard joined.next == nil, failure == nil else { return }
             let length = row.withUnsafeBytes(ValueChunks.length)
+            if let length, length > limits.valueBytesMax {
+                return joined.omit(OmittedValue(key: key.array, length: length))
+            }
             let size = 8 + key.byteCount + (length ?? row.byteCount)
-            if joined.count > 0, size > bytesMax - joined.bytes.count {
+            if joined.count > 0, size > limits.bytesMax - joined.bytes.count {
                 return joined.next = key.array
             }
             joined.count += 1
@@ -61,7 +78,7 @@ extension RocksStateStore {
             guard let length else { return row.withUnsafeBytes { joined.bytes += $0 } }
             do throws(StoreError) {
                 try appendChunks(
-                    of: key.array, length: length, to: &joined.bytes, snapshot: snapshot)
+                    of: key.array, at: 0..<length, to: &joined.bytes, snapshot: snapshot)
             } catch {
                 failure = error
             }

@@ -156,6 +156,10 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         try scan(bounds, limits, snapshot: nil)
     }
 
+    package func read(_ offsets: Range<Int>, of value: OmittedValue) throws(StoreError) -> [UInt8] {
+        try read(offsets, of: value, snapshot: nil)
+    }
+
     package func snapshot(of bounds: KeyBounds) -> any StateView { RocksSnapshot(self) }
 
     package func approximateSize(of bounds: KeyBounds) -> Int {
@@ -208,7 +212,7 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
                 return rows[position]
             }
             var value: [UInt8] = []
-            try appendChunks(of: key, length: length, to: &value, snapshot: snapshot)
+            try appendChunks(of: key, at: 0..<length, to: &value, snapshot: snapshot)
             return value
         }
     }
@@ -278,7 +282,7 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         guard mayHaveChunks else { return rows }
         // The first chunks have been written meanwhile.
         guard let snapshot else { return try scan(bounds, limits, snapshot: nil) }
-        return try joinChunks(in: rows, bytesMax: limits.bytesMax, snapshot: snapshot)
+        return try joinChunks(in: rows, limits, snapshot: snapshot)
     }
 
     /// Passes each row to `body`, which may return a later key at which to continue. Unlike a
@@ -300,7 +304,7 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
                 if let length = ValueChunks.length(in: value) {
                     var whole: [UInt8] = []
                     do throws(StoreError) {
-                        try appendChunks(of: Array(key), length: length, to: &whole, snapshot: nil)
+                        try appendChunks(of: Array(key), at: 0..<length, to: &whole, snapshot: nil)
                     } catch {
                         return failure = error
                     }
@@ -400,6 +404,11 @@ package final class RocksStateStore: StateStore, @unchecked Sendable {
         func scan(_ bounds: KeyBounds, _ limits: ScanLimits) throws(StoreError) -> StateRows {
             defer { withExtendedLifetime(self) {} }
             return try store.scan(bounds, limits, snapshot: snapshot)
+        }
+
+        func read(_ offsets: Range<Int>, of value: OmittedValue) throws(StoreError) -> [UInt8] {
+            defer { withExtendedLifetime(self) {} }
+            return try store.read(offsets, of: value, snapshot: snapshot)
         }
     }
 

@@ -6,11 +6,23 @@ import Base
 /// Used by one thread at a time. No other writer may change the same keys meanwhile, unless this
 /// one also deletes their range.
 final class RocksWriter: StateIntake {
+    /// A value that is being written in pieces.
+    private struct OpenValue {
+        let key: [UInt8]
+        let length: Int
+        let isDivided: Bool
+        /// The number of bytes that have been written as chunks.
+        var writtenCount = 0
+        /// The start of the next chunk, or of the value if it is not divided.
+        var held: [UInt8] = []
+    }
+
     private let store: RocksStateStore
     private let rows: SortedFile
     private var chunks: SortedFile?
     /// No later key before this one has chunks in the store. Nil if no later key has any.
     private var nextChunked: [UInt8]?
+    private var open: OpenValue?
     /// The first error. Nothing is written after it.
     private var error: StoreError?
 
@@ -21,21 +33,64 @@ final class RocksWriter: StateIntake {
     }
 
     func put(_ key: RawSpan, _ value: RawSpan) {
+        guard divides(value.byteCount) else {
+            return attempt { () throws(StoreError) in try putWhole(key, value) }
+        }
+        beginValue(of: key, length: value.byteCount)
+        extend(by: value)
+    }
+
+    func beginValue(of key: RawSpan, length: Int) {
+        open = OpenValue(key: key.array, length: length, isDivided: divides(length))
+    }
+
+    func extend(by piece: RawSpan) {
+        guard var value = open.take() else { invariantFailed("no value is being written") }
+        var rest = piece.borrowedBytes[...]
+        while !rest.isEmpty {
+            let missing = value.length - value.writtenCount
+            invariant(missing > 0, "a value exceeds its length of \(value.length) bytes")
+            let rowBytes = value.isDivided ? min(missing, ValueChunks.chunkBytes) : missing
+            let taken = UnsafeRawBufferPointer(rebasing: rest.prefix(rowBytes - value.held.count))
+            rest = rest.dropFirst(taken.count)
+            if taken.count == rowBytes {
+                write(taken, of: value)
+            } else {
+                value.held.reserveCapacity(rowBytes)
+                value.held += taken
+                if value.held.count < rowBytes { break }
+                value.held.withUnsafeBytes { write($0, of: value) }
+                value.held.removeAll(keepingCapacity: true)
+            }
+            value.writtenCount += rowBytes
+        }
+        if value.writtenCount < value.length { open = value }
+    }
+
+    @inline(__always)
+    private func divides(_ length: Int) -> Bool {
+        length >= ValueChunks.valueBytesMin && store.dividesLargeValues
+    }
+
+    @inline(__always)
+    private func putWhole(_ key: RawSpan, _ value: RawSpan) throws(StoreError) {
+        try rows.put(key, value)
+        try deleteChunks(of: key, from: 0)
+    }
+
+    /// Writes the next chunk of a value, or all of it if it is not divided.
+    private func write(_ bytes: UnsafeRawBufferPointer, of value: OpenValue) {
         attempt { () throws(StoreError) in
-            guard value.byteCount >= ValueChunks.valueBytesMin, store.dividesLargeValues else {
-                try rows.put(key, value)
-                return try deleteChunks(of: key, from: 0)
-            }
-            let (name, reference) = (key.array, ValueChunks.reference(length: value.byteCount))
-            try rows.put(key, reference.span.bytes)
-            let count = ValueChunks.count(length: value.byteCount)
-            for number in 0..<count {
-                let start = number * ValueChunks.chunkBytes
-                let end = min(start + ValueChunks.chunkBytes, value.byteCount)
-                let chunk = ValueChunks.key(ofChunk: number, of: name)
-                try chunkFile().put(chunk.span.bytes, value.extracting(start..<end))
-            }
-            try deleteChunks(of: key, from: count)
+            let key = value.key
+            let row = RawSpan(_unsafeBytes: bytes)
+            guard value.isDivided else { return try putWhole(key.span.bytes, row) }
+            let number = value.writtenCount / ValueChunks.chunkBytes
+            let chunk = ValueChunks.key(ofChunk: number, of: key)
+            try chunkFile().put(chunk.span.bytes, row)
+            guard value.writtenCount + bytes.count == value.length else { return }
+            let reference = ValueChunks.reference(length: value.length)
+            try rows.put(key.span.bytes, reference.span.bytes)
+            try deleteChunks(of: key.span.bytes, from: number + 1)
         }
     }
 

@@ -51,8 +51,8 @@ extension BackupRequest {
         at address: WorkerAddress, version: ClusterVersion?, now: Instant
     ) throws(StoreError) -> BackupResponse {
         switch self {
-        case .open(let kind, _, _):
-            guard let source else { return .notLeader(address) }
+        case .open(let kind, _, let barrier):
+            guard let source, let barrier else { return .notLeader(address) }
             // The number is random, so that a reader cannot continue in an export that was opened
             // after a restart.
             let number = SecureRandom.uint64()
@@ -60,6 +60,7 @@ extension BackupRequest {
             switch try exports.open(number, of: source, within: keys, now: now) {
             case .tooMany: return .refused(.busy)
             case .outdated: return .notLeader(address)
+            case .early: return .waiting(address, barrier)
             case .opened:
                 let state = source.state
                 // A restore continues from this time, and that of an idle range is old.

@@ -25,6 +25,10 @@ package final class MemoryStateStore: StateStore {
             var rows = StateRows(bytes: [], count: 0, next: nil)
             var writer = ByteWriter(capacity: 4_096)
             engine.scan(bounds) { key, value in
+                if value.byteCount > limits.valueBytesMax {
+                    rows.omit(OmittedValue(key: key.array, length: value.byteCount))
+                    return false
+                }
                 let size = 8 + key.byteCount + value.byteCount
                 if rows.count == limits.rowsMax
                     || rows.count > 0 && writer.count + size > limits.bytesMax
@@ -42,6 +46,10 @@ package final class MemoryStateStore: StateStore {
             rows.bytes = writer.array
             return rows
         }
+    }
+
+    package func read(_ offsets: Range<Int>, of value: OmittedValue) -> [UInt8] {
+        get([value.key])[0].map { Array($0[offsets]) } ?? []
     }
 
     package func ingest(_ body: (any StateWriter) -> Void) {
@@ -96,6 +104,7 @@ package final class MemoryStateStore: StateStore {
         var batch = WriteBatch()
         var ranges: [KeyBounds] = []
         private var last: [UInt8]?
+        private var open: (key: [UInt8], length: Int, value: [UInt8]) = ([], 0, [])
 
         init(_ store: MemoryStateStore) { self.store = store }
 
@@ -104,6 +113,14 @@ package final class MemoryStateStore: StateStore {
         func put(_ key: RawSpan, _ value: RawSpan) {
             checkOrder(key)
             batch.put(key: key, value: value)
+        }
+
+        func beginValue(of key: RawSpan, length: Int) { open = (key.array, length, []) }
+
+        func extend(by piece: RawSpan) {
+            open.value += piece.array
+            let (key, length, value) = open
+            if value.count == length { put(key.span.bytes, value.span.bytes) }
         }
 
         func delete(_ key: RawSpan) {
