@@ -50,14 +50,15 @@ struct MonitoringPageTests {
 
     /// One row for each level that has events, and one for the events of single messages.
     private static var events: [[String]] {
-        func row(_ title: String, _ isListed: (EventRow) -> Bool) -> [[String]] {
-            let names = EventTable.rows.filter(isListed).map(\.name).sorted()
-            return names.isEmpty ? [] : [[title, code(names)]]
+        let debugMode = "only in debug mode"
+        var names: [String: [String]] = [:]
+        for row in EventTable.rows {
+            names[row.isPerMessage ? debugMode : "\(row.level)", default: []].append(row.name)
         }
-        let logged = EventLevel.allCases.reversed().flatMap { level -> [[String]] in
-            row("\(level)") { !$0.isPerMessage && $0.level == level }
+        let levels: [String] = EventLevel.allCases.reversed().map { "\($0)" }
+        return (levels + [debugMode]).compactMap { level -> [String]? in
+            names[level].map { [level, code($0.sorted())] }
         }
-        return logged + row("only in debug mode") { $0.isPerMessage }
     }
 
     @Test("Docs/Reference/METRICS.md matches the tables of metrics and events")
