@@ -153,6 +153,15 @@ class WhyCases:
         listed = self.nodes[-1].api("GET", f"/drops?tenant={self.tenant}").json["items"]
         self.assertEqual([(one["clientID"], one["reason"]) for one in listed], [("sub", "oversize")])
 
+    def test_too_large_for_the_memory(self):
+        self.configure(MaxUserPayloadBytes=256 << 20)
+        self.offline("sub", "a/b")
+        for node in self.nodes:
+            self.limit(node, "memory: 1GiB")
+        harness.wait_until(lambda: "tooLarge" in self.findings(size=129 << 20))
+        self.expect("notDelivered", "tooLarge", "limits.memory", size=129 << 20)
+        self.assertNotIn("tooLarge", self.findings(size=127 << 20))
+
     def test_wrong_password(self):
         self.assertEqual(self.node.login("typo", user=f"{self.tenant}/u", password="hunter2"), 0x86)
         self.expect("notDelivered", "connectRefused", "wrong password", client="typo")

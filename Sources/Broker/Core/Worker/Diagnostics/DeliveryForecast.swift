@@ -70,6 +70,8 @@ struct DeliveryForecast {
         }
         if check.packetBytes(.v311) > settings.packetBytesMax {
             refuse("tooLarge", "it is larger than MaxUserPayloadBytes=\(settings.packetBytesMax)")
+        } else if check.packetBytes(.v311) > nodeLoad.large.recordBytesMax {
+            refuse("tooLarge", "it is larger than an eighth of limits.memory")
         }
         if TopicPrefix(of: check.topic) == .delayed, settings.extendedTopics {
             found.append(
