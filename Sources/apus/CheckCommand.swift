@@ -57,6 +57,7 @@ struct CheckCommand: ParsableCommand {
     private static func warnings(_ configuration: Configuration) -> [String] {
         var warnings = PolicyFiles.warnings(configuration) + AccessSummary.warnings(configuration)
         warnings += ExternalAccessLoader.warnings(configuration)
+        warnings += Preflight.messageSize(configuration, memory: ProcessMemory.available)
         warnings += ClusterKeyCheck.warnings(configuration.cluster)
         if let certificates = try? CertificateStore(configuration) {
             warnings += certificates.warnings + certificates.expiryNotices(Clocks.wall)

@@ -128,7 +128,7 @@ struct MosquittoLimits {
             depths.reduce(Self.topicLevelsMax, max), Self.topicBytesMax)
     }
 
-    /// A node holds several copies of a packet, so mosquitto's default would let clients exceed
+    /// A node holds several copies of a packet, so mosquitto's default would need a large
     /// `limits.memory`. Only the operator's limit or a stored message raises that of Apus.
     private mutating func limitPackets(_ database: MosquittoDatabase, _ cautions: inout Findings) {
         let name = "MaxUserPayloadBytes"
@@ -144,7 +144,7 @@ struct MosquittoLimits {
         }
         guard let bytes = settings[name], bytes > standard.packetBytesMax else { return }
         cautions.add(
-            "packets of \(bytes) bytes are allowed, and can take a small node beyond "
-                + "limits.memory; lower tenantDefaults.\(name) to what your clients need")
+            "packets of \(bytes) bytes are allowed, but a node refuses one above an eighth of "
+                + "limits.memory; give it enough memory for your largest message")
     }
 }

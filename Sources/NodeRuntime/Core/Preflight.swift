@@ -2,6 +2,7 @@ import Base
 import Broker
 import NodeAPI
 import NodeSetup
+import Policy
 
 /// Checks the host for settings that will harm a node, and says what to change. Findings are
 /// reported at startup and never prevent it.
@@ -22,7 +23,25 @@ package enum Preflight {
         [
             descriptors(resources, configuration), listenQueue(resources, configuration),
             memory(resources), disk(resources, configuration), clock(resources),
+            messageSize(configuration, memory: resources.memory.map { Int(clamping: $0) }),
         ].flatMap { $0 }
+    }
+
+    /// Warns if the configuration allows a tenant larger messages than fit in the node. `memory`
+    /// is that of the host, which applies without `limits.memory`.
+    package static func messageSize(_ configuration: Configuration, memory: Int?) -> [String] {
+        let (large, configured) = (LargeMemory(), configuration.limits.memory)
+        large.setLimit(configured == 0 ? memory ?? 0 : configured)
+        let defaults = configuration.tenancy.defaults.applied(to: .standard)
+        let allowed = configuration.tenancy.tenants.values.reduce(defaults.packetBytesMax) {
+            max($0, $1.applied(to: defaults).packetBytesMax)
+        }
+        guard allowed > large.recordBytesMax else { return [] }
+        return [
+            "MaxUserPayloadBytes allows \(allowed) bytes, but this node refuses a message above "
+                + "\(large.recordBytesMax) bytes, which is an eighth of its memory; raise "
+                + "limits.memory, or lower that setting"
+        ]
     }
 
     private static func descriptors(

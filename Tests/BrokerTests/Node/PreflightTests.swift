@@ -67,6 +67,21 @@ struct PreflightTests {
         #expect(findings.first?.contains(problem.remedy) == true, "\(findings)")
     }
 
+    @Test("a tenant's largest message must fit in an eighth of the limit, or else of the host")
+    func messageSize() throws {
+        var configuration = Self.configuration
+        var large = TenantOverrides()
+        try large.set("MaxUserPayloadBytes", to: "64MiB")
+        configuration.tenancy.tenants[.standard] = large
+        #expect(Preflight.messageSize(configuration, memory: nil).isEmpty)
+        #expect(Preflight.messageSize(configuration, memory: 512 << 20).isEmpty)
+        #expect(Preflight.messageSize(configuration, memory: 511 << 20).count == 1)
+        configuration.limits.memory = 256 << 20
+        let findings = Preflight.findings(Self.sound, configuration)
+        #expect(findings.count == 1)
+        #expect(findings.first?.contains("above 33554432 bytes") == true, "\(findings)")
+    }
+
     @Test("with a connection limit, only the file descriptors for that limit are required")
     func connectionsLimit() {
         var resources = Self.sound

@@ -282,7 +282,7 @@ class SameBehaviour(MigrationTest):
             reader = self.connect("c" * 3000)
             reader.subscribe("#")
             return self.connect().publish("t" * 3000 + "/" * 200, bytes(12_000_000)), len(reader.receive().payload)
-        self.assertIn("beyond limits.memory", self.compare(observe, (0, 12_000_000), "max_packet_size 13000000"))
+        self.assertIn("eighth of limits.memory", self.compare(observe, (0, 12_000_000), "max_packet_size 13000000"))
 
     def test_every_websocket_path_is_served(self):
         def status(path):
