@@ -41,6 +41,16 @@ struct LargePacketTests {
         publisher.expectResponses(.disconnect(0x95), .closed)
     }
 
+    @Test(
+        "CONNACK announces the smaller of the tenant's limit and an eighth of the memory",
+        arguments: [(32 << 20, 4 << 20), (128 << 20, 8 << 20), (0, 8 << 20)])
+    func announcedSize(memory: Int, size: Int) throws {
+        var limits = NodeLimits()
+        limits.memory = memory
+        let rig = try SettingRig(workers: 1) { $0.limits = NodeLimitStore(limits) }
+        #expect(rig.connect().connack?.properties.maximumPacketSize == UInt32(size))
+    }
+
     @Test("a complete packet waits while the pool is full, and a small one does not")
     func waitsForPool() throws {
         let node = try smallNode(memory: 64 << 20)

@@ -34,10 +34,11 @@ extension ConnectPacket {
         return min(max(wanted, least), settings.mqtt5SessionSecondsMax)
     }
 
-    /// The properties of the CONNACK that accepts this  Records in the session which
-    /// features they announce as unavailable.
+    /// The properties of the CONNACK that accepts this packet. Records in the session which
+    /// features they announce as unavailable. No packet above `memoryBytesMax` fits in the node.
     func connackProperties(
-        _ cold: SessionColdState, _ settings: inout TenantSettings, _ session: SessionHandle
+        _ cold: SessionColdState, _ settings: inout TenantSettings, memoryBytesMax: Int,
+        _ session: SessionHandle
     ) -> ConnackProperties {
         var properties = ConnackProperties()
         if cold.handshake.expirySeconds != self.properties.sessionExpiryInterval {
@@ -51,7 +52,8 @@ extension ConnectPacket {
         }
         properties.maximumQoS = QoS(rawValue: UInt8(settings.maximumQoS)) ?? .exactlyOnce
         properties.retainAvailable = settings.retainEnabled
-        properties.maximumPacketSize = UInt32(clamping: settings.packetBytesMax)
+        properties.maximumPacketSize = UInt32(
+            clamping: min(settings.packetBytesMax, memoryBytesMax))
         if cold.handshake.awaitsClientID { properties.assignedClientID = session.pointee.clientID }
         properties.topicAliasMaximum = UInt16(clamping: settings.topicAliasMax)
         properties.wildcardSubscriptionAvailable = settings.wildcardSubscriptionEnabled

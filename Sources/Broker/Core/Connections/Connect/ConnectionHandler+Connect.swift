@@ -375,7 +375,9 @@ extension ConnectionHandler {
             session.pointee.connection, tenant.pointee.settings.packetBytesMax)
         var connack = ConnackPacket(sessionPresent: sessionPresent, reasonCode: .success)
         if packet.version == .v5 {
-            connack.properties = packet.connackProperties(cold, &tenant.pointee.settings, session)
+            connack.properties = packet.connackProperties(
+                cold, &tenant.pointee.settings, memoryBytesMax: nodeLoad.large.recordBytesMax,
+                session)
         }
         services.metrics[.sessionsLive] &+= 1
         services.metrics.latency.recordConnect(
