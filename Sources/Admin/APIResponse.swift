@@ -13,6 +13,8 @@ package struct APIResponse: Sendable {
     /// If true, the connection is closed after this response, without reading the rest of the
     /// client's input.
     var endsConnection = false
+    /// Pays for a large body until it is written.
+    var charge: BodyCharge?
 
     package init(status: HTTPStatus, contentType: String? = nil, body: [UInt8] = []) {
         self.status = status

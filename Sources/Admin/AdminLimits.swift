@@ -38,6 +38,8 @@ package enum AdminLimits {
     /// `smallBodyBytes` of each. A request that exceeds it gets status 503.
     package static let openBodyBytesMax = 64 << 20
     package static let smallBodyBytes = 64 << 10
+    /// A body that is known to exceed this size waits for a `BodyCharge` instead.
+    package static let largeBodyBytes = 1 << 20
     /// How long a request head may take, from its first byte or from the start of the connection.
     package static let headTime = Duration.seconds(10)
     /// How long the body of a request or a response may go without progress.

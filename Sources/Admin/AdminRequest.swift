@@ -17,6 +17,8 @@ package struct AdminRequest: Sendable {
     package let audit: AuditNote
     /// Set for the route that waits for the reply of a device.
     var waiting: WaitingRequest?
+    /// Nil if the request has no slot.
+    var slotOwner: RequestSlots.Owner?
 
     /// Returns the tenant named in the query string. See `tenant(named:)`.
     package func tenant() throws(Problem) -> TenantName { try tenant(named: query("tenant")) }

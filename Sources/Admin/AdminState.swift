@@ -25,6 +25,7 @@ package final class AdminState: Sendable {
     private let keys: Guarded<APIKeyTable>
     private let generated = Guarded<GeneratedKey?>(nil)
     private let bodyLimit: Guarded<Int>
+    private let memory: LargeMemory
     private let counts = Guarded(Counts())
     /// The most recent metrics that each loop reported.
     private let snapshot = Guarded<[WorkerIndex: MetricsSnapshot]>([:])
@@ -32,8 +33,9 @@ package final class AdminState: Sendable {
     package init(
         version: String, startedAtMilliseconds: UInt64, keys: APIKeyTable, bodyBytesMax: Int,
         process: ProcessControl, certificates: [TLSContextStore] = [],
-        requestLimits: RequestLimits = RequestLimits()
+        requestLimits: RequestLimits = RequestLimits(), memory: LargeMemory = LargeMemory()
     ) {
+        self.memory = memory
         requests = RequestTable(requestLimits)
         self.certificates = certificates
         self.process = process
@@ -87,6 +89,17 @@ package final class AdminState: Sendable {
     func receive(_ byteCount: Int, for owner: RequestSlots.Owner) -> Bool {
         let limit = bodyBytesMax
         return counts.withLock { $0.slots.receive(byteCount, for: owner, bodyBytesMax: limit) }
+    }
+
+    /// Large bodies get as much room as the uploads of MQTT clients. They do not share that pool,
+    /// because a slow HTTP client would hold it.
+    func takeLarge(_ byteCount: Int, for owner: RequestSlots.Owner) -> Bool {
+        let capacity = memory.limit(of: .uploads)
+        return counts.withLock { $0.slots.takeLarge(byteCount, for: owner, capacity: capacity) }
+    }
+
+    func releaseLarge(_ byteCount: Int, for owner: RequestSlots.Owner) {
+        counts.withLock { $0.slots.releaseLarge(byteCount, for: owner) }
     }
 
     func end(_ owner: RequestSlots.Owner, byteCount: Int) {

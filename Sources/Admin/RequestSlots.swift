@@ -56,6 +56,7 @@ struct RequestSlots: Sendable {
 
     private var requests = Use()
     private var bodyBytes = Use()
+    private var largeBytes = Use()
 
     var openCount: Int { requests.total }
 
@@ -75,6 +76,15 @@ struct RequestSlots: Sendable {
     mutating func receive(_ byteCount: Int, for owner: Owner, bodyBytesMax: Int) -> Bool {
         let capacity = max(AdminLimits.openBodyBytesMax, 4 * bodyBytesMax)
         return bodyBytes.take(byteCount, for: owner, capacity: capacity)
+    }
+
+    /// Counts a whole large body, of any size if the owner has room at all.
+    mutating func takeLarge(_ byteCount: Int, for owner: Owner, capacity: Int) -> Bool {
+        largeBytes.take(byteCount, for: owner, capacity: capacity)
+    }
+
+    mutating func releaseLarge(_ byteCount: Int, for owner: Owner) {
+        largeBytes.add(-byteCount, for: owner)
     }
 
     /// Ends a request, for which `receive` has counted `byteCount` bytes.

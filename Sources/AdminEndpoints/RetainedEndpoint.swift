@@ -51,10 +51,14 @@ enum RetainedEndpoint {
 
     static func show(_ request: AdminRequest) async throws(Problem) -> Output<RetainedMessageBody> {
         let (tenant, topic) = (try request.tenant(), try topic(request))
-        let (message, expiresAt) = try await request.client.call(about: subject(topic, tenant)) {
-            $0.retained(tenant, topic: topic, $1)
+        return try await request.respondWithMessages { () async throws(Problem) in
+            let found = try await request.client.call(about: subject(topic, tenant)) {
+                $0.retained(tenant, topic: topic, $1)
+            }
+            return (found, found.0.payload.count)
+        } body: {
+            RetainedMessageBody($0.0, expiresAt: $0.1)
         }
-        return .json(RetainedMessageBody(message, expiresAt: expiresAt))
     }
 
     static func clear(_ request: AdminRequest) async throws(Problem) -> Output<Never> {

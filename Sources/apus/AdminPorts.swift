@@ -41,7 +41,8 @@ final class AdminPorts: NodeService {
             version: Release.version, startedAtMilliseconds: Clocks.wall.milliseconds,
             keys: keys, bodyBytesMax: configuration.admin.bodyBytesMax, process: control.forAPI,
             certificates: certificates.contexts,
-            requestLimits: Self.requestLimits(DescriptorLoan(assembly.options)))
+            requestLimits: Self.requestLimits(DescriptorLoan(assembly.options)),
+            memory: assembly.options.load.large)
         ownKey = OwnKey(configuration, state, assembly.access.loginRequirement, log)
         assembly.options.directoryIsReady = { [ownKey] in
             guard let failure = ownKey.refresh()?.failure else { return }

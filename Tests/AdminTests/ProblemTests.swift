@@ -103,10 +103,33 @@ struct ProblemTests {
         #expect(listed.count == 3 && Set(listed) == Set(topics))
     }
 
-    @Test("concurrent large bodies are limited, and small ones are still served")
-    func largeBodies() throws {
+    @Test("a large body waits for its owner's earlier one, and a small one passes both")
+    func largeBodiesWait() throws {
+        let memory = LargeMemory()
+        memory.setLimit(32 << 20)
+        let rig = try AdminRig(bodyBytesMax: 4 << 20, memory: memory)
+        let body = String(repeating: " ", count: 3 << 20) + #"{"topic":"a"}"#
+        let uploads = (1...2).map { count in
+            let connection = HTTPConnection(port: rig.httpPort)
+            connection.send(
+                "POST /api/v1/publish HTTP/1.1\r\nHost: localhost\r\n"
+                    + "Content-Type: application/json\r\nContent-Length: \(body.utf8.count)\r\n\r\n"
+            )
+            #expect(Patience.waits { rig.state.requestCount == count })
+            return connection
+        }
+        #expect(rig.request("POST", "/api/v1/publish", json: #"{"topic":"a"}"#)?.status == 200)
+        #expect(rig.state.openCount == 1)
+        for upload in uploads {
+            upload.send(body)
+            #expect(upload.reply()?.status == 200)
+        }
+    }
+
+    @Test("concurrent medium bodies are limited, and small ones are still served")
+    func mediumBodies() throws {
         let rig = try AdminRig(bodyBytesMax: 4 << 20)
-        let padding = String(repeating: " ", count: 3 << 20)
+        let padding = String(repeating: " ", count: 900 << 10)
         func publish(_ prefix: String) -> Int? {
             rig.request("POST", "/api/v1/publish", json: prefix + #"{"topic":"a"}"#)?.status
         }
@@ -116,7 +139,7 @@ struct ProblemTests {
             let connection = HTTPConnection(port: rig.httpPort)
             connection.send(
                 "POST /api/v1/publish HTTP/1.1\r\nHost: localhost\r\n"
-                    + "Content-Length: 4000000\r\n\r\n"
+                    + "Content-Length: 1000000\r\n\r\n"
                     + padding)
             held.append(connection)
             return publish(padding) == 503

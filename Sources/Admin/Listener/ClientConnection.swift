@@ -72,6 +72,8 @@ final class ClientConnection {
     private var isInputEnded = false
     /// Whether the request was refused at its head, and its body may still be arriving.
     private var skipsBody = false
+    /// That of the response that is being written.
+    private var responseCharge: BodyCharge?
 
     private var loop: EventLoop { context.loop }
     private var options: AdminOptions { context.admission.options }
@@ -186,11 +188,12 @@ final class ClientConnection {
             return context.connections.markIdle(id, now: loop.now)
         }
         context.connections.markBusy(id)
-        if !context.slotQueue.has(owner), call.takeSlot() { return }
+        let line = SlotQueue.Key(owner: owner, hasLargeBody: call.hasLargeBody)
+        if !context.slotQueue.has(line), call.takeSlot() { return }
         if byteCount > AdminLimits.connectionBytes {
             guard context.connections.lend(to: id, holding: byteCount) else { throw .busy }
         }
-        context.slotQueue.add(id, for: owner, now: loop.now)
+        context.slotQueue.add(id, to: line, now: loop.now)
         enter(.queued(call), for: options.requestTime)
         loop.pauseReading(id)
     }
@@ -261,6 +264,7 @@ final class ClientConnection {
             form.keepsConnection = false
         }
         context.writer.write(response, form, to: id)
+        responseCharge = response.charge
         context.connections.waitingRequest(of: id)?.respond(isWritten: false)
         context.connections.markIdle(id, now: loop.now)
         enter(.writing)
@@ -272,6 +276,7 @@ final class ClientConnection {
     /// Ends the response if the kernel has taken all of it.
     func reviewOutput() {
         guard case .writing = phase, loop.outputCount(id) == 0 else { return }
+        responseCharge = nil
         let waiting = context.connections.waitingRequest(of: id)
         waiting?.respond(isWritten: true)
         _ = context.connections.lend(to: id, holding: 0)
@@ -350,6 +355,7 @@ final class ClientConnection {
     /// Ends the timer, and the request whose body is incomplete. A handler runs to its end.
     func release() {
         _ = call?.fail(Self.bodyIncomplete)
+        responseCharge = nil
         enter(.closed)
     }
 }

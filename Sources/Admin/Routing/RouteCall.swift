@@ -29,11 +29,15 @@ final class RouteCall: @unchecked Sendable {
     /// True while the request has a slot, which is charged with `chargedByteCount`.
     private var hasSlot = false
     private var chargedByteCount = 0
+    /// Pays for a large body from its slot to the end of the call.
+    private var bodyCharge: BodyCharge?
 
     private var state: AdminState { admission.state }
 
     /// True if the route needs no key. Such a route takes no slot, and ignores the body.
     private var isOpen: Bool { match.route.isOpen }
+
+    var hasLargeBody: Bool { head.announcedByteCount > AdminLimits.largeBodyBytes }
 
     init(
         _ match: Router.Match, _ head: RequestHead, _ target: RequestTarget,
@@ -61,9 +65,17 @@ final class RouteCall: @unchecked Sendable {
         try checkSize(head.announcedByteCount)
     }
 
-    /// Returns false if the request's owner may have no more requests in progress.
+    /// Returns false if the request's owner may have no more requests in progress, or has no room
+    /// for its large body.
     func takeSlot() -> Bool {
-        hasSlot = slotOwner.map(state.begin) ?? false
+        guard let slotOwner else { return false }
+        let charge =
+            hasLargeBody ? BodyCharge(head.announcedByteCount, for: slotOwner, in: state) : nil
+        hasSlot = (charge != nil || !hasLargeBody) && state.begin(slotOwner)
+        if hasSlot, let charge {
+            bodyCharge = charge
+            body.reserveCapacity(head.announcedByteCount)
+        }
         return hasSlot
     }
 
@@ -79,7 +91,7 @@ final class RouteCall: @unchecked Sendable {
     private func charge(_ byteCount: Int) -> Bool {
         if let waiting { return waiting.receive(byteCount) }
         let more = receivedByteCount - AdminLimits.smallBodyBytes - chargedByteCount
-        guard more > 0 else { return true }
+        guard more > 0, bodyCharge == nil else { return true }
         guard let slotOwner, state.receive(more, for: slotOwner) else { return false }
         chargedByteCount += more
         return true
@@ -104,7 +116,8 @@ final class RouteCall: @unchecked Sendable {
             let request = AdminRequest(
                 target: target, parameters: match.parameterPositions.map { target.segments[$0] },
                 body: exchange(&body, with: []), headers: head.fields, caller: caller,
-                client: makeClient(from: start), admin: state, audit: audit, waiting: waiting)
+                client: makeClient(from: start), admin: state, audit: audit, waiting: waiting,
+                slotOwner: slotOwner)
             let names = SpacedNames(route: match.route, request: request, routes: admission.routes)
             return finish(try await match.route.handle(names.resolved()), code: "")
         } catch {
@@ -121,6 +134,7 @@ final class RouteCall: @unchecked Sendable {
     private func finish(_ response: APIResponse, code: String) -> APIResponse {
         if hasSlot, let slotOwner { state.end(slotOwner, byteCount: chargedByteCount) }
         waiting = nil
+        bodyCharge = nil
         if match.route.isAudited { report(response.status, code: code) }
         return response
     }

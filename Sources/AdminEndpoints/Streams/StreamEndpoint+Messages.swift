@@ -24,18 +24,25 @@ extension StreamEndpoint {
         query.isNewestFirst = request.query("order") == "newest"
         query.messagesMax = try request.limit()
         let record = try find(request).record
-        let page = try await run(request) { [query] in
-            var search = try StreamSearch(query, in: record, $0)
-            var items: [StreamMessageBody] = []
-            var bytes = 0
-            while items.count < query.messagesMax, bytes < pageBytes, let found = try search.next()
-            {
-                items.append(StreamMessageBody(found))
-                bytes += found.message.byteCount
-            }
-            return StreamMessagePageBody(items: items, gap: search.hasGap, cursor: search.cursor)
+        return try await request.respondWithMessages { [query] () async throws(Problem) in
+            try await run(request) { try page(query, of: record, $0) }
+        } body: {
+            $0
         }
-        return .json(page)
+    }
+
+    private static func page(
+        _ query: StreamSearch.Query, of record: StoredStream, _ administration: StreamAdministration
+    ) throws -> (value: StreamMessagePageBody, byteCount: Int) {
+        var search = try StreamSearch(query, in: record, administration)
+        var items: [StreamMessageBody] = []
+        var bytes = 0
+        while items.count < query.messagesMax, bytes < pageBytes, let found = try search.next() {
+            items.append(StreamMessageBody(found))
+            bytes += found.message.byteCount
+        }
+        let page = StreamMessagePageBody(items: items, gap: search.hasGap, cursor: search.cursor)
+        return (page, bytes)
     }
 
     static func series(_ request: AdminRequest) async throws(Problem) -> Output<StreamSeriesBody> {

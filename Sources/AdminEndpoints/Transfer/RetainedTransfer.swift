@@ -23,18 +23,23 @@ enum RetainedTransfer {
         let list = try RetainedEndpoint.selection(request)
         let client = request.client
         let (page, cursor) = try await client.call { $0.retainedPreviews(list, $1) }
-        let found = try await find(page.map(\.topic), list.tenant, client) { _, found in found }
-        var items: [RetainedMessageBody] = []
-        for case (let message, let expiresAt)? in found {
-            var item = RetainedMessageBody(message, expiresAt: expiresAt)
-            let controls = message.payload.count(where: { $0 < 0x20 })
-            if controls > message.payload.count / bytesPerControlMin {
-                item.payload = nil
-                item.payloadBase64 = message.payload.base64
-            }
-            items.append(item)
+        return try await request.respondWithMessages { () async throws(Problem) in
+            let found = try await find(page.map(\.topic), list.tenant, client) { _, found in found }
+            return (found, found.reduce(0) { $0 + ($1?.message.payload.count ?? 0) })
+        } body: { found in
+            Page(found.compactMap { $0.map(exported) }, cursor: PageCursor(next: cursor)?.text)
         }
-        return .json(Page(items, cursor: PageCursor(next: cursor)?.text))
+    }
+
+    private static func exported(_ found: AdminRetained) -> RetainedMessageBody {
+        let (message, expiresAt) = found
+        var item = RetainedMessageBody(message, expiresAt: expiresAt)
+        let controls = message.payload.count(where: { $0 < 0x20 })
+        if controls > message.payload.count / bytesPerControlMin {
+            item.payload = nil
+            item.payloadBase64 = message.payload.base64
+        }
+        return item
     }
 
     /// Reads the retained message of each topic, and keeps what `use` makes of it and its position.

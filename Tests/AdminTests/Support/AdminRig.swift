@@ -19,7 +19,7 @@ final class AdminRig {
 
     init(
         keys: APIKeyTable = APIKeyTable(), bodyBytesMax: Int = 64 << 10,
-        requestLimits: RequestLimits = RequestLimits(),
+        requestLimits: RequestLimits = RequestLimits(), memory: LargeMemory = LargeMemory(),
         change: (inout AdminOptions) -> Void = { _ in },
         node changeNode: (inout NodeOptions) -> Void = { _ in }
     ) throws {
@@ -36,7 +36,8 @@ final class AdminRig {
         node = try Node(options)
         state = AdminState(
             version: "test", startedAtMilliseconds: 1_700_000_000_000, keys: keys,
-            bodyBytesMax: bodyBytesMax, process: process.control, requestLimits: requestLimits)
+            bodyBytesMax: bodyBytesMax, process: process.control, requestLimits: requestLimits,
+            memory: memory)
         var admin = AdminOptions(address: .ip(.v4Loopback, port: 0))
         admin.requestTime = Patience.span
         admin.headTime = Patience.span
