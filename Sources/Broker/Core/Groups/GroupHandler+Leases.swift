@@ -22,7 +22,7 @@ import Policy
 extension GroupHandler {
     /// Handles messages that a group's inbox has leased to a member on this worker.
     /// `attached` is the record of the only entry, if the frame lacks it.
-    func receiveGroupPush(_ body: RawSpan, attached: [UInt8]? = nil) {
+    func handlePush(_ body: RawSpan, attached: [UInt8]? = nil) {
         let bytes = body.borrowedBytes
         guard
             let push = attached == nil

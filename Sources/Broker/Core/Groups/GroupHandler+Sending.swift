@@ -25,6 +25,11 @@ extension GroupHandler {
                     && services.tenants.queuePolicy(session.pointee.tenant).accepts(
                         session, adding: message.record().count)
         else { return false }
+        if message.payload.count >= WorkerLimits.sharedPayloadMin, delivery.qos != .atMostOnce,
+            waitsInInbox(size: message.payload.count, for: membership, session)
+        {
+            return false
+        }
         let verdict = verdict(on: &message, delivery, by: .assigned, for: membership, session)
         guard verdict.denial == nil else { return false }
         deliverer.beginMessage()

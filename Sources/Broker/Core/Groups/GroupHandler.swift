@@ -20,6 +20,7 @@ final class GroupHandler {
     let inserts: InsertBatches
 
     var groupMembers = GroupMemberTable()
+    var deferredLeases = DeferredLeases()
     /// The final credit that was last scheduled, and `PendingOperations.retrySerial` after that.
     var lastFinalCredit: (message: GroupCreditMessage, serial: UInt64)?
 
@@ -43,7 +44,7 @@ final class GroupHandler {
     /// Takes a renewal of this node's lease, and handles the pushes that have waited for it.
     func recordLease(_ update: LeaseUpdate) {
         for push in groupMembers.record(update) {
-            push.body.withRawSpan { receiveGroupPush($0, attached: push.attached) }
+            push.body.withRawSpan { handlePush($0, attached: push.attached) }
         }
     }
 }

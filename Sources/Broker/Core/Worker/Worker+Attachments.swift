@@ -56,7 +56,9 @@ extension Worker {
         } else if kind == .inboxPushShared, isValid {
             deliverer.receiveSharedPush(body, attached: record, from: sender)
         } else if kind == .groupPush, isValid {
-            groupHandler.receiveGroupPush(body, attached: Array(record.bytes))
+            groupHandler.receiveGroupPush(body, attached: record)
+        } else if kind == .outboxReady, sender.node == address.node {
+            router.receiveOutboxReady(body, attached: record)
         } else {
             services.metrics[.damagedFrames] &+= 1
         }
@@ -128,7 +130,7 @@ extension MessageKind {
 
     /// Whether this kind must not overtake an earlier message of its sender.
     fileprivate var followsMessages: Bool {
-        hasMessages
+        hasMessages || self == .outboxReady
             || [.invitation, .retainedOrder, .willSearch, .ownerEvict, .ownerResyncRequest]
                 .contains(self)
     }
