@@ -22,6 +22,9 @@ package final class LargeMemory: @unchecked Sendable {
         /// Committed entries that are read back from the log. Later entries wait for them while
         /// they hold the two pools above.
         case rereads
+        /// Stored messages that a worker stores again: those of outboxes, and those that it feeds
+        /// from a stream to a queue. An upload may wait for an outbox while it holds its pool.
+        case forwards
         /// Records of any kind that arrive over a slow link, and would otherwise fill their pool.
         case slowArrivals
         /// The same for records that another node fetches slowly. If they shared the pool above,
@@ -33,7 +36,7 @@ package final class LargeMemory: @unchecked Sendable {
             switch self {
             case .uploads, .deliveries: 16
             case .arrivals, .proposals, .replicas, .slowArrivals: 32
-            case .rereads, .slowOffers: 64
+            case .rereads, .forwards, .slowOffers: 64
             }
         }
     }
@@ -130,6 +133,12 @@ package final class LargeMemory: @unchecked Sendable {
     {
         admit(count, to: pool, waitingSince, now)
             ? Admission(count, paidIn: meters[pool.rawValue]) : nil
+    }
+
+    /// Like `reserve`, for a caller that does not ask again within `pollInterval`.
+    package func reserve(_ count: Int, in pool: Pool) -> Admission? {
+        let meter = meters[pool.rawValue]
+        return meter.add(count, ifBelow: limit(of: pool)) ? Admission(count, paidIn: meter) : nil
     }
 
     /// Like `allocate`, for bytes that have an `Admission` or are in memory already. The pool's

@@ -33,7 +33,7 @@ extension Worker {
         services.subscribing.findLeftovers(of: "subscription changes", &findings)
         services.largePackets.findLeftovers(&findings)
         services.attachments.findLeftovers(&findings)
-        for pool in [LargeMemory.Pool.uploads, .deliveries, .arrivals] {
+        for pool in [LargeMemory.Pool.uploads, .deliveries, .arrivals, .forwards] {
             findings.expectNone(services.nodeLoad.large.byteCount(of: pool), "bytes of \(pool)")
         }
         services.storageReads.findLeftovers(&findings)

@@ -6,7 +6,7 @@ extension InboxMachine {
     /// Reads a page of entries. See `LargeRead`.
     func read(
         _ index: Int32, _ page: EntryPage, byteCount: Int, _ purpose: PendingRead.Purpose,
-        _ output: MachineOutput
+        in pool: LargeMemory.Pool = .deliveries, _ output: MachineOutput
     ) -> UInt64 {
         guard page.largeBytes > 0, let key = page.keys.last,
             let parts = sessions[index].pointee.parts
@@ -22,7 +22,7 @@ extension InboxMachine {
         reads[lastReadToken] = PendingRead(
             parts: parts, purpose: purpose, byteCount: smallBytes, large: large)
         readBytes += smallBytes
-        output.readRecord(lastReadToken, key: key, size: large.valueBytesMax, for: node)
+        output.readRecord(lastReadToken, key: key, size: large.valueBytesMax, in: pool, for: node)
         return lastReadToken
     }
 

@@ -11,6 +11,9 @@ import MQTT
 /// ```
 /// Entries are sent in sequence order, at most `InboxLimits.outboxWindow` at a time. They are
 /// resent after a leader change or after `retryMilliseconds`. Receivers deduplicate them by source.
+///
+/// The window has at most one large entry. That is read from the store once the pool `forwards` has
+/// room, so that a backlog waits on disk.
 extension InboxMachine {
     /// `record` is that of the only item within a large entry, which the store then shares.
     func outboxPut(
@@ -151,7 +154,7 @@ extension InboxMachine {
         guard leaderTerm != nil else { return sequence }
         let isNext = extras.emittedThrough + 1 == sequence || extras.outbox.count == 1
         if let record, isNext, !extras.isReadingOutbox,
-            extras.isWithinWindow(sequence)
+            extras.isWithinWindow(sequence), record.count < output.sendBuffer.attachedBytesMin
         {
             emitOutbox(index, sequence, will: nil, record, output)
         } else {
@@ -183,7 +186,6 @@ extension InboxMachine {
                 (will == nil ? 0 : 1) | (extras.hasDoneEntry(after: sequence) ? 2 : 0) as UInt8)
             writer.append(bytes32: record)
             will?.encode(into: &writer)
-
         }
     }
 
@@ -192,9 +194,11 @@ extension InboxMachine {
         guard leaderTerm != nil, let extras = sessions[index].pointee.extras,
             !extras.isReadingOutbox, !extras.awaitsDetach
         else { return }
-        let entries = extras.outbox.prefix(InboxLimits.outboxWindow).filter {
+        var entries = extras.outbox.prefix(InboxLimits.outboxWindow).filter {
             $0.sequence > extras.emittedThrough && extras.isWithinWindow($0.sequence)
         }
+        guard !entries.isEmpty else { return }
+        let largeBytes = extras.endAtLarge(&entries, bytesMin: output.sendBuffer.attachedBytesMin)
         guard !entries.isEmpty else { return }
         var keys: [[UInt8]] = []
         for entry in entries {
@@ -206,12 +210,13 @@ extension InboxMachine {
             keys.append(key.array)
         }
         extras.isReadingOutbox = true
-        _ = read(index, keys, .outbox(entries), output)
+        let page = EntryPage(keys: keys, largeBytes: largeBytes)
+        _ = read(index, page, byteCount: 0, .outbox(entries), in: .forwards, output)
     }
 
     func completeOutboxRead(
         _ index: Int32, _ entries: [SessionExtras.OutboxEntry], _ values: [[UInt8]?],
-        _ output: MachineOutput
+        _ large: LargeRecord?, _ output: MachineOutput
     ) {
         guard let extras = sessions[index].pointee.extras else { return }
         extras.isReadingOutbox = false
@@ -222,6 +227,9 @@ extension InboxMachine {
             let head = entry.willNumber > 0 ? 1 : 13
             // Stop at an entry that cannot be read, to preserve the order. It is retried later.
             guard let value, value.count >= head else { return }
+            if let large, entry.sequence == entries.last?.sequence {
+                output.sendBuffer.attach(large, to: options.home, as: .push)
+            }
             value.withUnsafeBytes {
                 emitOutbox(
                     index, entry.sequence,
@@ -378,6 +386,15 @@ extension InboxMachine {
 }
 
 extension SessionExtras {
+    /// Shortens the entries of a read, so that they end with the oldest large entry of the outbox,
+    /// or before a later one. Returns the size of the large entry among them, or 0.
+    fileprivate func endAtLarge(_ entries: inout [OutboxEntry], bytesMin: Int) -> Int {
+        guard let at = entries.firstIndex(where: { $0.byteCount >= bytesMin }) else { return 0 }
+        let isOldest = outbox.first { $0.byteCount >= bytesMin } == entries[at]
+        entries.removeSubrange((isOldest ? at + 1 : at)...)
+        return isOldest ? Int(entries[at].byteCount) : 0
+    }
+
     /// A recovery skips sequence numbers, so only those since the same recovery are compared.
     fileprivate func hasDoneEntry(after sequence: UInt64) -> Bool {
         guard sequence >> 32 == outboxNext >> 32,

@@ -335,7 +335,7 @@ package final class InboxMachine: RangeMachine {
         guard leaderTerm != nil, index >= 0 else { return }
         switch read.purpose {
         case .push(let entries): completePush(index, token, entries, values, large, output)
-        case .outbox(let entries): completeOutboxRead(index, entries, values, output)
+        case .outbox(let entries): completeOutboxRead(index, entries, values, large, output)
         case .group(let entries): completeGroupRead(index, entries, values, large, output)
         case .pagedEntries(let first): completePagedRead(index, first: first, values, output)
         case .handOver(let first): completeHandOverRead(index, first: first, values, output)

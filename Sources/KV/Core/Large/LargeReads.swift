@@ -29,7 +29,7 @@ struct LargeReads {
         fileprivate var need: (count: Int, pool: LargeMemory.Pool) {
             switch source {
             case .entry(let place, _): (place.count, .rereads)
-            case .value(let read): (read.recordBytes, .deliveries)
+            case .value(let read): (read.recordBytes, read.recordPool)
             }
         }
     }

@@ -13,6 +13,7 @@ package struct MachineRead {
     package var deletedValues: [[UInt8]?]?
     /// Set by `MachineOutput.readRecord`: the bytes to charge before the value is read.
     package var recordBytes = 0
+    package var recordPool = LargeMemory.Pool.deliveries
     /// Set by `MachineOutput.readRecord` if the value is to be pushed to another node.
     package var receiver: NodeID?
     /// Set by the host once it has charged them.

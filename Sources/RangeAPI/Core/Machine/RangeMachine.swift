@@ -353,13 +353,17 @@ package final class MachineOutput {
         reads.append(MachineRead(token: token, keys: keys, bytesMax: bytesMax))
     }
 
-    /// Requests a large value of at most `size` bytes. It is read once the pool `deliveries` has
-    /// room, and arrives in `completeRecordRead` with the same token. A value for a `receiver`
-    /// also waits until that node has fetched the earlier ones.
-    package func readRecord(_ token: UInt64, key: [UInt8], size: Int, for receiver: NodeID? = nil) {
+    /// Requests a large value of at most `size` bytes. It is read once `pool` has room, and
+    /// arrives in `completeRecordRead` with the same token. A value for a `receiver` also waits
+    /// until that node has fetched the earlier ones.
+    package func readRecord(
+        _ token: UInt64, key: [UInt8], size: Int, in pool: LargeMemory.Pool = .deliveries,
+        for receiver: NodeID? = nil
+    ) {
         reads.append(
             MachineRead(
-                token: token, keys: [key], bytesMax: .max, recordBytes: size, receiver: receiver))
+                token: token, keys: [key], bytesMax: .max, recordBytes: size, recordPool: pool,
+                receiver: receiver))
     }
 
     /// Requests values that this call deletes. Any of them may arrive as nil, if a checkpoint has

@@ -135,7 +135,7 @@ extension PublishRouter {
             switch accessChecker.applyErrorPolicy(to: verdict, tenant) {
             case .allowed where isOldest:
                 outboxQueues.postponed.finish(task.source, of: message.publisherHash)
-                services.chargeIfLarge(&message)
+                services.chargeIfLarge(&message, in: .forwards)
                 publish(&message, .outbox(task))
             case .allowed, .failed: postpone(message, stored, task)
             case .denied(let cause):

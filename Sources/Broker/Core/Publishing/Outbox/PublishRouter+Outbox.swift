@@ -24,6 +24,22 @@ extension PublishRouter {
             services.metrics[.damagedFrames] &+= 1
             return
         }
+        queue(ready)
+    }
+
+    /// The same for a frame that lacks its large record. The record is copied, because a message
+    /// that waits for a retry must hold no pool. Its fan-out charges the pool again.
+    func receiveOutboxReady(_ bytes: RawSpan, attached: LargeRecord) {
+        guard var ready = bytes.withUnsafeBytes({ OutboxReadyMessage.decode($0) }) else {
+            services.metrics[.damagedFrames] &+= 1
+            return
+        }
+        attached.withBytes { ready.record += $0 }
+        queue(ready)
+    }
+
+    @inline(__always)
+    private func queue(_ ready: OutboxReadyMessage) {
         let source = ready.source
         var lane = outboxQueues[source.identity] ?? OutboxDispatchQueue(origin: source.origin)
         if lane.origin != source.origin { lane = OutboxDispatchQueue(origin: source.origin) }
@@ -133,7 +149,7 @@ extension PublishRouter {
                     services.tenants[tenant].pointee.settings.stamps, user: will.user
                 ) { publish(&$0, .outbox(task)) }
             }
-            services.chargeIfLarge(&message)
+            services.chargeIfLarge(&message, in: .forwards)
             publish(&message, .outbox(task))
         }
     }

@@ -7,14 +7,14 @@ extension WorkerServices {
     /// Gives a large message its record, which all ranges and workers then share. Call it where a
     /// message enters the worker.
     @inline(__always)
-    func chargeIfLarge(_ message: inout Message) {
-        if message.payload.count >= WorkerLimits.sharedPayloadMin { charge(&message) }
+    func chargeIfLarge(_ message: inout Message, in pool: LargeMemory.Pool = .uploads) {
+        if message.payload.count >= WorkerLimits.sharedPayloadMin { charge(&message, in: pool) }
     }
 
     @inline(never)
-    private func charge(_ message: inout Message) {
+    private func charge(_ message: inout Message, in pool: LargeMemory.Pool) {
         guard message.payload.count >= largeBytesMin, !message.hasRecord else { return }
-        message.encode(into: nodeLoad.large.allocateAdmitted(message.recordSize, in: .uploads))
+        message.encode(into: nodeLoad.large.allocateAdmitted(message.recordSize, in: pool))
         largePackets.finishCurrent()
         mailAllowance.record(size: message.payload.count, now: now)
     }
