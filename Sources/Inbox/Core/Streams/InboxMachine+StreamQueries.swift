@@ -34,9 +34,12 @@ extension InboxMachine {
         guard hasRoomForRead, readBytes < Self.streamReadBytesMax else {
             return output.respond(ticket) { $0.append(status: .crowded) }
         }
-        advance(
-            StreamScan(query, ticket, in: log, end: log.end(inTerm: leaderTerm ?? 0)), of: index,
-            output)
+        let scan = StreamScan(query, ticket, in: log, end: log.end(inTerm: leaderTerm ?? 0))
+        switch output.requestRoom(forResponse: scan.expectedMessageBytes) {
+        case .available: advance(scan, of: index, output)
+        case .later: break
+        case .exhausted: output.respond(ticket) { $0.append(status: .crowded) }
+        }
     }
 
     /// If rows were trimmed meanwhile, the reader repeats its query and then learns of the gap.

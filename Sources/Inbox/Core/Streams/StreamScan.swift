@@ -74,6 +74,13 @@ final class StreamScan {
         span = start..<end
     }
 
+    /// The mean size of the messages that the page may find. A page has at least one of them.
+    var expectedMessageBytes: Int {
+        segments.prefix(query.tag == nil ? 1 : Self.segmentsMax).reduce(0) {
+            max($0, Int($1.bytes / UInt64(max($1.count, 1))))
+        }
+    }
+
     /// A filter may reject most messages, so a small page still examines this many.
     private static var rowsMin: Int { 32 }
 

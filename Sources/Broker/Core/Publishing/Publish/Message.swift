@@ -135,6 +135,13 @@ struct Message: ~Copyable {
         exchange(&encoded, with: record.block)?.release()
     }
 
+    /// Lets outputs refer to a block that ends with the same payload, instead of a copy. Its other
+    /// fields may differ, so the message can afterwards only be written to clients.
+    mutating func sendPayload(from block: SharedBlock) {
+        block.retain()
+        exchange(&encoded, with: block)?.release()
+    }
+
     /// The number of bytes that `appendRecord` appends.
     var appendedSize: Int { encoded?.count ?? encoding.size }
 

@@ -19,6 +19,7 @@ extension StreamReaders {
         else { return false }
         if let stored = session.pointee.stored {
             return !services.nodeLoad.isDiskFull
+                && !(subscription.awaitsPool && services.nodeLoad.large.isFull(.forwards))
                 && (stored.sentThrough >= subscription.fedThrough || stored.isIdle)
                 && services.backlogAllowance(subscription.tenant).admitsReplay(
                     hasOpenPage: stored.openSizes.contains(subscription.fedThrough),
@@ -132,7 +133,11 @@ extension StreamReaders {
             subscriptionIDs: SubscriptionIDs(one: subscription.stored.subscription.subscriptionID),
             isReplay: true)
         switch deliverer.verdict(on: &message, delivery, by: way, for: session) {
-        case .send(let permit): return take(&message, permit)
+        case .send(let permit):
+            if item.record.count >= services.largeBytesMin, !session.pointee.windows.isStored {
+                share(item.record, as: &message)
+            }
+            return take(&message, permit)
         // The reader keeps its position.
         case .wait, .refuse(.loginRevoked), .refuse(.streamDenied), .refuse(.fanOutLimit),
             .refuse(.slowConsumer):
@@ -145,12 +150,26 @@ extension StreamReaders {
         }
     }
 
+    /// Each reader gets a topic and properties of its own, but all share one copy of the payload.
+    @inline(never)
+    private func share(_ record: UnsafeRawBufferPointer, as message: inout Message) {
+        let block = services.share(record, message.tenant).block
+        message.sendPayload(from: block)
+        block.release()
+    }
+
     // MARK: Persistent sessions
 
     private func feed(
         _ page: StreamPage, _ subscription: StreamSubscription, _ stored: StoredState,
         _ session: SessionHandle
     ) {
+        var charge: LargeMemory.Admission?
+        // A large message ends its page.
+        let isLarge = page.items.last?.record.count ?? 0 >= services.largeBytesMin
+        if isLarge { charge = services.nodeLoad.large.reserve(page.bytes.count, in: .forwards) }
+        subscription.awaitsPool = isLarge && charge == nil
+        if subscription.awaitsPool { return delay(subscription, as: .blocked) }
         var insert = InsertEncoder(tenant: services.tenants.name(of: subscription.tenant))
         let terms = InsertTerms(limits: stored.limits)
         let options = DeliveryOptions(
@@ -187,17 +206,22 @@ extension StreamReaders {
             return schedule(subscription)
         }
         insert.finish()
-        store(subscription, queuing: Array(insert.bytes), session)
+        store(subscription, queuing: Array(insert.bytes), charge: charge, session)
     }
 
+    /// `charge` pays for a large insert until its range has responded.
     private func store(
-        _ subscription: StreamSubscription, queuing insert: [UInt8], _ session: SessionHandle
+        _ subscription: StreamSubscription, queuing insert: [UInt8],
+        charge: LargeMemory.Admission? = nil, _ session: SessionHandle
     ) {
         let new = subscription.reader.cursor
         propose(
             .advance(from: subscription.stored.cursor, insert: insert),
             StoredReplay(subscription.stored.subscription, new), session
-        ) { [self] in fed(subscription, to: new, $0) }
+        ) { [self] in
+            fed(subscription, to: new, $0)
+            if charge != nil { resumeAwaitingPool() }
+        }
     }
 
     /// After an unknown outcome, the result of the next feed shows where the stored cursor is.

@@ -142,6 +142,12 @@ final class StreamReaders {
         where one.phase == .blocked && hasRoom(one, session) { schedule(one) }
     }
 
+    /// Call this when a large page has left the pool `forwards`. The next tick notices what other
+    /// workers have freed.
+    func resumeAwaitingPool() {
+        for one in delayed where one.awaitsPool && one.phase == .blocked { schedule(one) }
+    }
+
     /// Starts the reads for which the windows have room. Call this at the end of a turn.
     func advance() {
         advance(.history)

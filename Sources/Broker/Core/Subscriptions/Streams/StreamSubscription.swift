@@ -32,6 +32,8 @@ final class StreamSubscription {
     var isLive = false
     /// Whether the next tick looks at it.
     var awaitsTick = false
+    /// Whether its next page is large, and has found the pool `forwards` full.
+    var awaitsPool = false
     /// By partition, the tails in which it is parked.
     var tails: [Int: PartitionTail] = [:]
     /// Whether it was resumed and has not found its stream yet. It then outlasts a deletion.
