@@ -4,6 +4,7 @@ import json
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -13,27 +14,38 @@ from collections.abc import Mapping
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PAGES = ("README.md", "Docs/Compare/RESULTS.md", "Docs/Internals/PERFORMANCE.md")
 PASSED = {"checks": [{"passed": True}]}
-END = {"line": "end", "sent": 1, "received": 1, "received_per_second": 777, **PASSED,
-       "cpu_us_per_message": {"user": 1}, "capacity": {"trials": [{"per_second": 800, **PASSED}]}}
+END = {"line": "end", "sent": 1, "received": 1, "received_per_second": 777, **PASSED, "cpu_us_per_message": {"user": 1}}
+# It notes the file of each row that it runs. It is interrupted in the row that the file `interrupt` names.
 STUB = f"""#!/bin/sh
+folder=$(dirname "$0")
 while [ "$1" != --json ]; do shift; done
+basename "$2" .jsonl >> "$folder/measured"
+[ "$(basename "$2" .jsonl)" = "$(cat "$folder/interrupt")" ] && kill $PPID && exec sleep 300
 echo '{json.dumps({"line": "run", "broker": {"name": "apus", "loops": 4}})}
 {json.dumps(END)}' > "$2"
 """
-# In the short runs, Apus holds 1,000/s and its peers 800/s, but mosquitto only 400/s with TCP_NODELAY.
-# For a minute, each holds the rate in NAME.holds.
+# At saturation, Apus carries 1,000/s and its peers 800/s. With a p99 below 50 ms, each holds the rate in NAME.holds,
+# but mosquitto only without TCP_NODELAY.
 CAPACITY_STUB = f"""#!/bin/sh
-name=${{4%%:*}} folder=$(dirname "$0") short=800 passed=true
-[ "$name" = apus ] && short=1000
-case "$4" in *nodelay=true) short=400 name=worse ;; *nodelay=false) ;; mosquitto*) exit 1 ;; esac
-case "$*" in *--capacity*) ;; *)
-    [ -n "$RATE" ] && echo "$RATE" >> "$folder/$name.tried"
-    [ "${{RATE:=0}}" -le "$(cat "$folder/$name.holds")" ] || passed=false
-esac
+folder=$(dirname "$0") name=${{4%%:*}} passed=true
+case "$4" in *nodelay=true) name=worse passed=false ;; esac
 while [ "$1" != --json ]; do shift; done
-echo '{json.dumps({"line": "run", "broker": {"name": "apus"}})}
-{json.dumps(END)}' | sed "s/true/$passed/; s/777/$RATE/; s/: 800,/: $short,/" > "$2"
+record() {{
+    echo '{json.dumps({"line": "run", "broker": {"name": "NAME"}})}
+{json.dumps(END)}' | sed "s/NAME/$1/; s/777/$2/; s/true/$passed/"
+}}
+if [ -z "$RATE" ]; then
+    (record apus 1000; record mosquitto 800; record flashmq 800) > "$2"
+else
+    echo "$RATE" >> "$folder/$name.tried"
+    $passed && [ "$RATE" -le "$(cat "$folder/$name.holds")" ] || passed=false
+    record "$name" "$RATE" > "$2"
+fi
 """
+
+
+def stage(name: str, cpu_seconds: float, **counts: int) -> dict[str, object]:
+    return {"name": name, "seconds": 1, "broker_cpu_seconds": cpu_seconds, "groups": [{"counts": counts}]}
 
 
 class BenchTargetsTests(unittest.TestCase):
@@ -44,8 +56,6 @@ class BenchTargetsTests(unittest.TestCase):
             self.write(name, (ROOT / name).read_text())
         for name in ("apus", "apus-perf"):
             self.write(f".build/release/{name}", STUB)
-        for name in ("streams", "delayed"):
-            self.write(f"Tests/System/EndToEnd/measure_{name}.py", "print('A figure: 1')")
 
     def write(self, name: str, text: str) -> None:
         path = self.root / name
@@ -85,11 +95,16 @@ class BenchTargetsTests(unittest.TestCase):
         self.expect("--only capacity --mosquitto /bin/true --flashmq /bin/true", status)
         return [(self.root / f".build/release/{name}.tried").read_text().split() for name in ("apus", "mosquitto")]
 
-    def test_each_broker_descends_or_climbs_the_same_rates_from_its_short_result(self) -> None:
+    def test_each_broker_descends_or_climbs_the_same_rates_from_below_its_saturation(self) -> None:
         apus, mosquitto = self.search(apus=600, mosquitto=850, status=0)
-        self.assertEqual(apus, ["1000", "900", "810", "729", "656", "590"])
-        self.assertEqual(mosquitto, ["729", "810", "900"])
-        self.assertIn("| 590 | 810 | 1,000 |", self.page("README.md"))
+        self.assertEqual(apus, ["810", "729", "656", "590"])
+        self.assertEqual(mosquitto, ["656", "729", "810", "900"])
+        for cells in ("| Apus | 590 |", "| mosquitto | 810 |", "| FlashMQ | 1,000 |"):
+            self.assertIn(cells, self.page().split("p99 below 50 ms |")[1])
+
+    def test_a_broker_that_holds_the_highest_rate_is_marked_as_a_lower_bound(self) -> None:
+        self.search(apus=9000, mosquitto=850, status=0)
+        self.assertIn("| Apus | 1,520 † |", self.page())
 
     def test_a_broker_that_holds_no_rate_is_below_the_lowest_that_was_tried(self) -> None:
         _, mosquitto = self.search(apus=1000, mosquitto=0, status=1)
@@ -99,10 +114,10 @@ class BenchTargetsTests(unittest.TestCase):
         self.assertIn("| no result | – |", self.render({"capacity": {"Apus": []}}))
 
     def test_the_tables_of_the_readme_run_on_default_loops_and_flashmq_gets_as_many_threads(self) -> None:
-        for line in self.commands("--only", "^(real|fleet|stored|memory|lasting)$"):
+        for line in self.commands("--only", "^(real|fleet|stored|memory|device|lasting)$"):
             for name, options in re.findall(r"--broker (\w+):(\S+)", line):
                 self.assertEqual("loops=auto" in options, name in ("apus", "earlier", "flashmq"), line)
-        self.assertNotIn("loops=auto", "".join(self.commands("--only", "capacity|burst")))
+        self.assertNotIn("loops=auto", "".join(self.commands("--only", "capacity|saturated")))
 
     def test_the_pages_say_how_many_loops_are_the_default(self) -> None:
         self.expect("--only ^real-1n-3000$", 0)
@@ -117,9 +132,43 @@ class BenchTargetsTests(unittest.TestCase):
         self.assertEqual([line.split(":")[0] for line in changed], ["idle-not-compact"])
         self.assertIn("compact=false", changed[0])
 
-    def test_a_connection_rate_that_the_generator_limited_is_marked(self) -> None:
-        page = self.render({"idle-tls": {"Apus": [{"bytes": 2000, "connects": 306, "generator_bound": 1}]}})
-        self.assertIn("| 2,000 | 306 † |\n\n† The load generator was the limit", page)
+    def test_each_row_of_the_readme_has_at_least_five_rounds(self) -> None:
+        self.expect("--publish", 0)
+        rounds = {line.split(":")[0]: int(re.findall(r"--rounds (\d+)", line)[0]) for line in self.commands()}
+        few = {name: [{"rate": 1, "cpu": 1, "p50": 1, "bytes": 1}] for name in ("Apus", "mosquitto")}
+        self.render({name: few for name, count in rounds.items() if count >= 5})
+        self.assertEqual(self.page("README.md").count("\n| **"), (self.root / "README.md").read_text().count("\n| **"))
+
+    def test_the_readme_states_the_fewest_rounds_of_its_figures(self) -> None:
+        self.render({"idle-tls": {"Apus": [{"bytes": 1}] * 5, "mosquitto": [{"bytes": 2}] * 3}})
+        self.assertIn("the median of 3 alternating rounds", self.page("README.md"))
+
+    def test_an_event_of_a_device_costs_the_cpu_time_of_its_stages_and_a_full_handshake_is_marked(self) -> None:
+        stages = [stage("warm-up", 9, connects=1), stage("connect", 0.02, connects=100), stage("connect", 0.01),
+                  stage("return", 0.01, connects=100, resumedHandshakes=5), stage("steady", 0.002, pingResponses=100)]
+        self.write(".build/release/apus-perf", STUB.replace(json.dumps(END), json.dumps(END | {"stages": stages})))
+        self.expect("--only device", 0)
+        for line in ("connects with TLS | 300 µs |", "returns without TLS | 100 µs |", "returns with TLS | 100 µs ‡ |",
+                     "keep-alive with TLS | 20 µs"):
+            self.assertIn(line, self.page())
+
+    def test_an_interrupted_run_continues_with_its_unfinished_row_and_can_be_published(self) -> None:
+        measured = self.root / ".build/release/measured"
+        self.write(".build/release/interrupt", "B")
+        self.expect("--continue --publish", 128 + signal.SIGTERM)
+        before = set(measured.read_text().split())
+        measured.unlink()
+        self.write(".build/release/interrupt", "")
+        self.expect("--continue --publish", 0)
+        self.assertIn("A", before)
+        self.assertEqual(before & set(measured.read_text().split()), {"B"})
+        self.expect("--continue --commit def", 1, "Commit was abc and is def")
+
+    def test_the_pages_and_charts_show_the_published_results(self) -> None:
+        self.write(".build/bench/results.json", (ROOT / "Perf/Baselines/results.json").read_text())
+        self.expect("--no-run", 0)
+        for path in [*(ROOT / name for name in PAGES), *ROOT.glob("Docs/*/performance-*.svg")]:
+            self.assertEqual(path.read_text(), self.page(path.name), path)
 
     def test_publishing_replaces_the_results_on_every_page(self) -> None:
         self.expect("--publish", 0)
@@ -157,7 +206,7 @@ class BenchTargetsTests(unittest.TestCase):
                               [self.root / "Docs/Compare", self.root / ".build/bench"])
 
     def test_partial_quick_or_uncommitted_results_are_not_published(self) -> None:
-        for arguments in ("--only burst", "--no-run", "--quick", "--rounds 1", "--commit abc-dirty"):
+        for arguments in ("--only device", "--no-run", "--quick", "--rounds 1", "--commit abc-dirty"):
             self.expect(f"--publish {arguments}", 1, "not published")
 
     def test_rows_of_another_commit_program_or_machine_are_not_added(self) -> None:

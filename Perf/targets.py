@@ -2,9 +2,9 @@
 """Measures the rows of RESULTS.md and PERFORMANCE.md with `apus-perf compare`, and writes their tables and charts.
 
 The output folder gets the runs, the log and the HTML report of each row, and a copy of each page.
---only repeats some rows and keeps the others, but refuses to mix machines, commits, programs or
-timings. The exit status is 1 if a run failed or found a delivery fault. The targets are printed at
-the end; a missed one is not a failure.
+--only repeats some rows and keeps the others, and --continue measures those that have not passed.
+Both refuse to mix machines, commits, programs or timings. The exit status is 1 if a run failed or
+found a delivery fault. The targets are printed at the end; a missed one is not a failure.
 """
 
 import argparse
@@ -19,7 +19,7 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from Suite import capacity, charts, origin, rows, tables
 from Suite.results import Results
@@ -27,9 +27,7 @@ from Suite.results import Results
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PAGES = [ROOT / name for name in ("README.md", "Docs/Compare/RESULTS.md", "Docs/Internals/PERFORMANCE.md")]
 PUBLISHED = ROOT / "Perf/Baselines/results.json"
-SCRIPTS = ROOT / "Tests/System/EndToEnd"
-ROW_SECONDS_MAX = 300
-SCRIPT_SECONDS_MAX = 900
+ROUND_SECONDS_MAX = 300
 FULL_TIMING = "full"
 
 
@@ -51,9 +49,11 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--rabbitmq", type=program, default=shutil.which("rabbitmq-server"))
     parser.add_argument("--nats", type=program, default=shutil.which("nats-server"))
     parser.add_argument("--only", default="", metavar="REGEX",
-                        help="measure the rows whose name or table matches, such as '^[A-D]$' or burst")
-    parser.add_argument("--rounds", type=int, help="rounds of every row (default: 3, or 1 for long rows)")
-    parser.add_argument("--seconds", type=float, help="measured time of every short run (default: 1 to 10)")
+                        help="measure the rows whose name or table matches, such as '^[A-D]$' or device")
+    parser.add_argument("--continue", dest="continues", action="store_true",
+                        help="keep the rows in the output folder that have passed, and measure the others")
+    parser.add_argument("--rounds", type=int, help="rounds of every row (default: 1 to 5)")
+    parser.add_argument("--seconds", type=float, help="measured time of every short run (default: 1 to 30)")
     parser.add_argument("--commit", help="the commit that apus was built from (default: HEAD)")
     parser.add_argument("--out", type=pathlib.Path, help="output folder (default: .build/bench or .build/bench-quick)")
     parser.add_argument("--quick", action="store_true",
@@ -102,11 +102,13 @@ def brokers(row: rows.Row, options: argparse.Namespace) -> dict[str, str]:
     """The --broker argument of each broker of the row that is installed."""
     loops = ",loops=auto" if row.has_default_loops else ",loops=1"
     apus = f"apus={options.build.absolute() / 'apus'}{loops}{row.options}"
+    # Without a setting, apus-perf chooses the better one in two more runs.
+    nodelay = "" if row.is_saturated else ",nodelay=true"
     known = {
         rows.APUS: f"apus:{apus}",
         rows.TWO_LOOPS: f"apus-2-loops:{apus},loops=2",
         rows.BASELINE: options.baseline and f"earlier:apus={options.baseline}{loops}{row.options}",
-        rows.MOSQUITTO: options.mosquitto and f"mosquitto:mosquitto={options.mosquitto}",
+        rows.MOSQUITTO: options.mosquitto and f"mosquitto:mosquitto={options.mosquitto}{nodelay}",
         rows.FLASHMQ: options.flashmq and f"flashmq:flashmq={options.flashmq}{loops}",
         rows.RABBITMQ: options.rabbitmq and f"rabbitmq:rabbitmq={options.rabbitmq}",
         rows.NATS: options.nats and f"nats:nats={options.nats}{row.options}",
@@ -115,7 +117,7 @@ def brokers(row: rows.Row, options: argparse.Namespace) -> dict[str, str]:
     return {name: known[name] for name in (rows.APUS, *row.others) if known[name]}
 
 
-def comparison(row: rows.Row, options: argparse.Namespace, specifications: Sequence[str]) -> list[str]:
+def comparison(row: rows.Row, options: argparse.Namespace, specifications: Iterable[str]) -> list[str]:
     """The start of the command that compares these brokers. Pinned programs get a script in the output folder."""
     def placed(name: str, path: str, is_broker: bool) -> str:
         script = options.out.absolute() / f"pinned-{name}"
@@ -123,6 +125,7 @@ def comparison(row: rows.Row, options: argparse.Namespace, specifications: Seque
 
     generator = placed("generator", str(options.build.absolute() / "apus-perf"), is_broker=False)
     words = [generator, "compare", *["--tls"] * row.uses_tls]
+    words += ["--client-authorities", str(options.out.absolute() / "ca.pem")] * row.uses_certificate
     for specification in specifications:
         kind, equals, rest = specification.partition("=")
         path, comma, settings = rest.partition(",")
@@ -130,72 +133,70 @@ def comparison(row: rows.Row, options: argparse.Namespace, specifications: Seque
     return words
 
 
-def command(row: rows.Row, options: argparse.Namespace, *more: str) -> list[str]:
-    if row.script:
-        return ["env", f"APUS_BINARY={options.build.absolute() / 'apus'}", sys.executable, "-B",
-                str(SCRIPTS / row.script), str(row.messages)]
-    words = [*comparison(row, options, list(brokers(row, options).values())), "--rounds", str(row.rounds), *more,
-             "--", *shlex.split(row.scenario), *["--tls-group", rows.TLS_GROUP] * row.uses_tls]
+def command(row: rows.Row, options: argparse.Namespace, specifications: Iterable[str], *more: str) -> list[str]:
+    """Each broker is discarded after its run, so its sessions need not be deleted."""
+    words = [*comparison(row, options, specifications), "--rounds", str(row.rounds), *more,
+             "--", *shlex.split(row.scenario), "--keep-sessions", *["--tls-group", rows.TLS_GROUP] * row.uses_tls]
+    if row.uses_certificate:
+        folder = options.out.absolute()
+        words += ["--certfile", str(folder / "device.pem"), "--keyfile", str(folder / "device.key")]
     if row.devices:
         return ["env", *(f"{name}={value}" for name, value in row.variables.items()), *words]
     return [*words, "--warmup", str(row.warmup), "--duration", str(row.seconds)]
 
 
-def execute(words: Sequence[str], log: pathlib.Path, seconds: float, variables: Mapping[str, str],
-            stop: signal.Signals = signal.SIGTERM) -> bool:
-    """Runs a program, appends its output to `log`, and returns whether it passed."""
-    with log.open("a") as output, subprocess.Popen(
-            words, stdout=output, stderr=output, env={**os.environ, **variables}) as process:
-        try:
-            process.wait(seconds)
-        except subprocess.TimeoutExpired:
-            print(f"{log.stem}: timed out", file=sys.stderr)
-        finally:
-            # On this signal, the program stops its brokers.
-            process.send_signal(stop)
-    return process.returncode == 0
+def make_certificates(folder: pathlib.Path) -> None:
+    """Creates a CA, and a client certificate that all devices share. Both have ECDSA P-256 keys."""
+    signed = ["-CA", "ca.pem", "-CAkey", "ca.key", "-addext", "basicConstraints=CA:FALSE"]
+    for name, more in ("ca", []), ("device", signed):
+        subprocess.run(
+            ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
+             f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.pem", *more],
+            cwd=folder, check=True, capture_output=True)
 
 
-def measure_rounds(row: rows.Row, options: argparse.Namespace, results: Results, log: pathlib.Path) -> bool:
-    runs, report = (log.with_suffix(suffix) for suffix in (".jsonl", ".html"))
+def execute(row: rows.Row, options: argparse.Namespace, specifications: Iterable[str], *more: str) -> tuple[bool, str]:
+    """Compares the brokers, and appends the output to the row's log. Returns whether all passed, and the JSON lines."""
+    log, runs = (options.out / f"{row.name}.{suffix}" for suffix in ("log", "jsonl"))
     runs.write_text("")
-    words = command(row, options, "--keep-going", "--json", str(runs), "--html", str(report))
-    seconds = (ROW_SECONDS_MAX * (options.seconds or 1) + row.seconds) * (options.rounds or 1)
-    has_passed = execute(words, log, seconds, {})
-    names = {broker.split(":")[0]: name for name, broker in brokers(row, options).items()}
-    results.take(row.name, runs.read_text(), names)
+    words = command(row, options, specifications, "--json", str(runs), *more)
+    with log.open("a") as output, subprocess.Popen(words, stdout=output, stderr=output) as process:
+        try:
+            process.wait((ROUND_SECONDS_MAX + row.seconds * (1 + len(row.others))) * row.rounds)
+        except subprocess.TimeoutExpired:
+            print(f"{row.name}: timed out", file=sys.stderr)
+        finally:
+            # On this signal, apus-perf stops its brokers.
+            process.terminate()
+    return process.returncode == 0, runs.read_text()
+
+
+def measure_rounds(row: rows.Row, options: argparse.Namespace, results: Results) -> bool:
+    known = brokers(row, options)
+    report = options.out / f"{row.name}.html"
+    has_passed, lines = execute(row, options, known.values(), "--keep-going", "--html", str(report))
+    results.take(row.name, lines, {broker.split(":")[0]: name for name, broker in known.items()})
     return has_passed
 
 
-def measure_capacity(row: rows.Row, options: argparse.Namespace, results: Results, log: pathlib.Path) -> bool:
-    runs = log.with_suffix(".jsonl")
-    # Without a setting, apus-perf would choose mosquitto's anew before each run, with two more runs.
-    settings = {name: [f"{broker},nodelay=true", f"{broker},nodelay=false"] if name == rows.MOSQUITTO else [broker]
+def measure_capacity(row: rows.Row, options: argparse.Namespace, results: Results) -> bool:
+    def compare(broker: str, rate: int) -> str:
+        return execute(dataclasses.replace(row, rate=rate, rounds=1), options, [broker])[1]
+
+    settings = {name: [broker, broker.removesuffix("true") + "false"] if name == rows.MOSQUITTO else [broker]
                 for name, broker in brokers(row, options).items()}
-
-    def compare(broker: str, scenario: Sequence[str], variables: Mapping[str, str]) -> str:
-        runs.write_text("")
-        words = [*comparison(row, options, [broker]), "--rounds", "1",
-                 "--json", str(runs), "--", *scenario, "--tls-group", rows.TLS_GROUP]
-        execute(words, log, ROW_SECONDS_MAX + row.seconds, variables)
-        return runs.read_text()
-
-    results.runs[row.name], results.lowest_failed = capacity.measure(compare, settings, row, options.quick)
+    estimates = {name: results.median(rows.SATURATED_CORE, name, "rate") or 0 for name in settings}
+    results.runs[row.name], results.lowest_failed = capacity.measure(compare, settings, estimates, options.quick)
     return all(results.runs[row.name].values())
-
-
-def measure_script(row: rows.Row, options: argparse.Namespace, results: Results, log: pathlib.Path) -> bool:
-    has_passed = execute(command(row, options), log, SCRIPT_SECONDS_MAX, {}, signal.SIGINT)
-    results.outputs[row.name] = log.read_text().splitlines() if has_passed else []
-    return has_passed
 
 
 def measure(row: rows.Row, options: argparse.Namespace, results: Results) -> bool:
     """Runs one row and returns whether all went well. The runs that finished are kept in any case."""
     start, log = time.monotonic(), options.out / f"{row.name}.log"
     log.write_text("")
-    method = measure_script if row.script else measure_capacity if row.name == rows.CAPACITY else measure_rounds
-    has_passed = method(row, options, results, log)
+    has_passed = (measure_capacity if row.name == rows.CAPACITY else measure_rounds)(row, options, results)
+    results.timings[row.name] = row.timing
+    results.passed = [name for name in results.passed if name != row.name] + [row.name] * has_passed
     outcome = "done" if has_passed else f"a run failed or found a fault; see {log}"
     print(f"{row.name}: {time.monotonic() - start:.0f} s, {outcome}", file=sys.stderr)
     return has_passed
@@ -236,7 +237,7 @@ def measure_all(options: argparse.Namespace, results: Results) -> bool:
     results.origin = results.origin or current_origin(options)
     refuse_to_mix(results, options)
     if options.publish:
-        check_publishable(results.origin, [*results.runs, *results.outputs, *(row.name for row in options.rows)])
+        check_publishable(results.origin, [*results.runs, *(row.name for row in options.rows)])
     results.conditions["Date"] = datetime.date.today().isoformat()
     results.conditions |= {name: results.origin[name] for name in origin.SHOWN}
     absent = {name for row in options.rows for name in row.others if name not in brokers(row, options)}
@@ -244,7 +245,10 @@ def measure_all(options: argparse.Namespace, results: Results) -> bool:
         print(f"skipping {', '.join(sorted(absent))}; see --help for the paths", file=sys.stderr)
     # Work in the checkout may go on. A new build shows in the digests of the programs.
     options.commit = results.origin["Commit"]
+    make_certificates(options.out)
     for row in options.rows:
+        if options.continues and row.name in results.passed:
+            continue
         has_passed &= measure(row, options, results)
         refuse_to_mix(results, options)
         if options.baseline_commit and rows.BASELINE in brokers(row, options):
@@ -259,11 +263,13 @@ def main() -> int:
     options.out.mkdir(parents=True, exist_ok=True)
     if options.list:
         listed = [row for row in options.rows if row.name != rows.CAPACITY]
-        print("\n".join(f"{row.name}: {shlex.join(command(row, options))}" for row in listed))
+        for row in listed:
+            print(f"{row.name}: {shlex.join(command(row, options, brokers(row, options).values()))}")
         return 0
     # Unwind, so that a running comparison is stopped and waited for.
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
-    results = Results.read(options.out / "results.json") if options.only or options.no_run else Results()
+    keeps_results = options.only or options.continues or options.no_run
+    results = Results.read(options.out / "results.json") if keeps_results else Results()
     status = 0 if options.no_run or measure_all(options, results) else 1
     write_pages(results, options.out)
     if options.publish:

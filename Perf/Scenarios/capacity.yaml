@@ -5,7 +5,6 @@
 # The devices have TLS, persistent sessions, wills and a subscription to commands. Nobody sends a
 # command, so each run warns that the devices received nothing.
 name: capacity
-keepSessions: ${KEEP_SESSIONS:-false}
 groups:
   devices:
     count: ${DEVICES:-3000}
@@ -26,7 +25,7 @@ stages:
   - name: warm-up
     ramp:
       devices: ${RATE:-5000}
-    duration: 2s
+    duration: ${WARM_UP:-2s}
   - name: steady
     duration: ${HOLD:-10s}
 

@@ -25,7 +25,7 @@ stages:
   - name: warm-up
     rate:
       backend: ${RATE:-3000}
-    duration: 2s
+    duration: ${WARM_UP:-2s}
   - name: steady
     duration: ${HOLD:-10s}
 

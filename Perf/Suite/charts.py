@@ -11,7 +11,7 @@ WIDTH = 900
 LINE_HEIGHT = 20
 CHARACTER_WIDTH = 7
 VALUE_WIDTH = 80
-COLOURS = {rows.APUS: "#0b62c4", rows.TWO_LOOPS: "#0b62c4", rows.FORWARDER: "#d0d4d9"}
+COLOURS = {rows.APUS: "#0b62c4", rows.FORWARDER: "#d0d4d9"}
 PEER_COLOUR = "#7d8590"
 CURVES = {
     "p50": "PUBACK, p50", "p99": "PUBACK, p99 of the worst second in ten", "backlog": "Backlog, messages",
@@ -21,11 +21,11 @@ CURVES = {
 
 @dataclasses.dataclass
 class Panel:
-    """Each bar has a label, the broker that decides its colour, and a value."""
+    """Each bar has a broker and a value."""
 
     title: str
     metric: str
-    bars: list[tuple[str, str, float]]
+    bars: list[tuple[str, float]]
 
 
 def text(x: float, y: float, words: str, style: str = "") -> str:
@@ -33,13 +33,13 @@ def text(x: float, y: float, words: str, style: str = "") -> str:
 
 
 def draw_panel(panel: Panel, left: int, top: int, width: int) -> str:
-    axis = left + 10 + CHARACTER_WIDTH * max(14, *(len(label) for label, _, _ in panel.bars))
-    scale = (left + width - axis - VALUE_WIDTH) / (max(value for _, _, value in panel.bars) or 1)
+    axis = left + 10 + CHARACTER_WIDTH * max(14, *(len(broker) for broker, _ in panel.bars))
+    scale = (left + width - axis - VALUE_WIDTH) / (max(value for _, value in panel.bars) or 1)
     parts = [text(left, top + 14, panel.title, ' font-weight="bold"')]
-    for index, (label, broker, value) in enumerate(panel.bars, 1):
+    for index, (broker, value) in enumerate(panel.bars, 1):
         y, length = top + index * LINE_HEIGHT + 2, max(value * scale, 1)
         parts += [
-            text(axis - 6, y + 12, label, ' text-anchor="end"'),
+            text(axis - 6, y + 12, broker, ' text-anchor="end"'),
             f'<rect x="{axis}" y="{y}" width="{length:.1f}" height="15" fill="{COLOURS.get(broker, PEER_COLOUR)}"/>\n',
             text(axis + length + 6, y + 12, quantity(panel.metric, value)),
         ]
@@ -84,32 +84,12 @@ def document(title: str, parts: list[str], top: int) -> str:
         f'<rect width="{WIDTH}" height="{top}" fill="#fff"/>\n{"".join(parts)}</svg>\n')
 
 
-def by_broker(results: Results, tables: list[str], metrics: list[str]) -> list[Panel]:
-    return [
-        Panel(row.title + (f": {metric}" if len(metrics) > 1 else ""), metric, [
-            (broker, broker, value) for broker in results.runs.get(row.name, {})
-            if (value := results.median(row.name, broker, metric)) is not None])
-        for row in rows.ROWS if row.table in tables for metric in metrics]
-
-
-def by_row(results: Results, table: str, metric: str, title: str) -> Panel:
-    return Panel(title, metric, [
-        (row.name, rows.APUS, value) for row in rows.ROWS
-        if row.table == table and (value := results.median(row.name, rows.APUS, metric)) is not None])
-
-
 def render(results: Results) -> dict[str, tuple[str, str]]:
     """The title and the SVG of each chart, by name. The SVG is empty if nothing was measured."""
-    charts = {
-        "fleet-cpu": ("Fleets: broker CPU per delivery", by_broker(results, ["fleet"], ["cpu"])),
-        "fleet-latency": ("Fleets: latency", by_broker(results, ["fleet", "tls"], ["p50", "p99"])),
-        "saturated-cpu": ("Saturation: broker CPU per delivery", by_broker(results, ["saturated", "burst"], ["cpu"])),
-        "bifromq-latency": ("BifroMQ's scenarios on Apus: latency", [
-            by_row(results, "bifromq", metric, metric) for metric in ("p50", "p99")]),
-    }
-    title = "A long run with a backlog"
-    drawn = {"timeline": (title, draw_timeline(title, results.timeline) if results.timeline else "")}
-    for name, (title, panels) in charts.items():
-        filled = [panel for panel in panels if panel.bars]
-        drawn[name] = (title, draw(title, filled, columns=2) if filled else "")
-    return drawn
+    panels = [
+        Panel(row.title, "cpu", [(broker, value) for broker in results.runs[row.name]
+                                 if (value := results.median(row.name, broker, "cpu")) is not None])
+        for row in rows.ROWS if row.table == "fleet" and results.median(row.name, rows.APUS, "cpu")]
+    fleets, lasting = "Fleets: broker CPU per delivery", "A long run with a backlog"
+    return {"fleet-cpu": (fleets, draw(fleets, panels, columns=2) if panels else ""),
+            "timeline": (lasting, draw_timeline(lasting, results.timeline) if results.timeline else "")}

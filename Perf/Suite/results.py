@@ -21,37 +21,43 @@ DEFAULT_LOOPS = "Default loops of Apus"
 class Results:
     """`runs` maps a row and a broker to the broker's runs, in the order of the rounds.
 
-    `timeline` has the intervals of the long run, and `outputs` the lines that the script of a row printed.
-    `lowest_failed` has the lowest rate at which each broker failed in the capacity row. Older files lack it.
+    `timeline` has the intervals of the long run, and `timings` the `Row.timing` of each row.
+    `lowest_failed` has the lowest rate at which each broker failed in the capacity row.
+    `passed` names the rows in which no run failed, which --continue does not repeat.
     All rows have the one `origin`.
     """
 
     conditions: dict[str, str] = dataclasses.field(default_factory=dict)
     runs: dict[str, dict[str, list[Run]]] = dataclasses.field(default_factory=dict)
     timeline: list[Run] = dataclasses.field(default_factory=list)
-    outputs: dict[str, list[str]] = dataclasses.field(default_factory=dict)
+    timings: dict[str, str] = dataclasses.field(default_factory=dict)
     origin: dict[str, str] = dataclasses.field(default_factory=dict)
     lowest_failed: dict[str, float] = dataclasses.field(default_factory=dict)
+    passed: list[str] = dataclasses.field(default_factory=list)
 
     @staticmethod
     def read(path: pathlib.Path) -> "Results":
-        """Results of an unknown origin are ignored."""
+        """Results of an unknown origin are ignored, and so are unknown fields."""
         fields = json.loads(path.read_text()) if path.exists() else {}
-        return Results(**fields) if "origin" in fields else Results()
+        known = {field.name: fields[field.name] for field in dataclasses.fields(Results) if field.name in fields}
+        return Results(**known) if "origin" in fields else Results()
 
     def write(self, path: pathlib.Path) -> None:
-        path.write_text(json.dumps(dataclasses.asdict(self), indent=1, ensure_ascii=False) + "\n")
+        """An interruption leaves the previous file."""
+        draft = path.with_suffix(".new")
+        draft.write_text(json.dumps(dataclasses.asdict(self), indent=1, ensure_ascii=False) + "\n")
+        draft.replace(path)
 
     def without_baseline(self) -> "Results":
         """The page compares Apus with other brokers, and not with its own earlier versions."""
         return Results(
             {name: value for name, value in self.conditions.items() if name != BASELINE},
             {row: {name: one for name, one in runs.items() if name != BASELINE} for row, runs in self.runs.items()},
-            self.timeline, self.outputs, self.origin,
-            {name: rate for name, rate in self.lowest_failed.items() if name != BASELINE})
+            self.timeline, self.timings, self.origin,
+            {name: rate for name, rate in self.lowest_failed.items() if name != BASELINE}, self.passed)
 
     def has(self, row: str) -> bool:
-        return bool(self.outputs.get(row) or self.runs.get(row, {}).get(APUS))
+        return bool(self.runs.get(row, {}).get(APUS))
 
     def values(self, row: str, broker: str, metric: str) -> list[float]:
         return [run[metric] for run in self.runs.get(row, {}).get(broker, []) if metric in run]
@@ -70,7 +76,7 @@ class Results:
                 self.conditions[broker] = version
             if has_default_loops and broker == APUS and (loops := head["broker"].get("loops")):
                 self.conditions[DEFAULT_LOOPS] = str(loops)
-            found = metrics(end, seconds)
+            found = metrics(end)
             if row == COMMANDS:
                 # apus-perf cannot know that each command is for exactly one device.
                 found["faults"] += abs(end["sent"] - end["received"])
@@ -115,21 +121,31 @@ def timeline(seconds: list[Line]) -> list[Run]:
     return intervals
 
 
-def stage_metrics(stage: Line, seconds: list[Line]) -> dict[str, float | None]:
-    """The metrics of a stage with one receiving group. The CPU is that of the whole seconds within it."""
-    inside = [one for one in seconds
-              if 1 <= one["at_seconds"] - stage["start_seconds"] <= stage["seconds"] and "broker_cpu_cores" in one]
-    received = sum(one["received_per_second"] for one in inside)
-    latency: Line = next((group["latency_us"] for group in stage["groups"] if "latency_us" in group), {})
-    return {
-        "rate": sum(group["counts"]["received"] for group in stage["groups"]) / stage["seconds"],
-        "cpu": 1e6 * sum(one["broker_cpu_cores"] for one in inside) / received if received else None,
-        "p50": latency.get("p50"), "p99": latency.get("p99"),
-    }
+def stage_metrics(stages: list[Line]) -> dict[str, float | None]:
+    """The metrics of a scenario file. Stages with the same name count together.
+
+    Those of messages and pings are from the stage `steady`, which has one receiving group.
+    """
+    def total(name: str, count: str) -> float:
+        return sum(group["counts"].get(count, 0) for one in stages if one["name"] == name for group in one["groups"])
+
+    def cpu(name: str, count: str) -> float | None:
+        seconds = sum(stage.get("broker_cpu_seconds", 0) for stage in stages if stage["name"] == name)
+        return 1e6 * seconds / total(name, count) if seconds and total(name, count) else None
+
+    found = {"connect_cpu": cpu("connect", "connects"), "return_cpu": cpu("return", "connects")}
+    if connects := total("return", "connects") + total("steady", "connects"):
+        found["resumed"] = (total("return", "resumedHandshakes") + total("steady", "resumedHandshakes")) / connects
+    for stage in (one for one in stages if one["name"] == "steady"):
+        latency: Line = next((group["latency_us"] for group in stage["groups"] if "latency_us" in group), {})
+        received = total("steady", "received")
+        found |= {"rate": received / stage["seconds"], "p50": latency.get("p50"), "p99": latency.get("p99"),
+                  "cpu": cpu("steady", "received" if received else "pingResponses")}
+    return found
 
 
-def metrics(end: Line, seconds: list[Line]) -> Run:
-    """Extracts the metrics of a run. Those of a scenario file are from its stage `steady`."""
+def metrics(end: Line) -> Run:
+    """Extracts the metrics of a run."""
     def percentile(wanted: float) -> float | None:
         points = end.get("latency_us", {}).get("points", [])
         return next((point["value_us"] for point in points if point["percentile"] >= wanted), None)
@@ -141,14 +157,11 @@ def metrics(end: Line, seconds: list[Line]) -> Run:
         "p99": percentile(99),
         "delay": end.get("send_delay_us", {}).get("p50"),
         "bytes": end.get("bytes_per_connection"),
-        "connects": end.get("connects_per_second"),
         "refused": end.get("connects_refused"),
         "stored": end.get("storing", {}).get("per_second"),
         "store_cpu": end.get("storing", {}).get("cpu_us_per_message"),
         "faults": sum(end.get(key, 0) for key in ("lost", "duplicates", "order_violations", "misrouted", "corrupt")),
         "generator_bound": int(end.get("generator_bound", False)),
     }
-    for stage in end.get("stages", []):
-        if stage["name"] == "steady":
-            found |= stage_metrics(stage, seconds)
+    found |= stage_metrics(end.get("stages", []))
     return {name: float(f"{value:.4g}") for name, value in found.items() if value is not None}

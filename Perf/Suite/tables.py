@@ -5,38 +5,46 @@ import statistics
 from collections.abc import Iterable
 
 from .results import DEFAULT_LOOPS, Results
-from .rows import APUS, CAPACITY, COMMANDS, LASTING, PEERS, ROWS, Row, Target
+from .rows import APUS, CAPACITY, COMMANDS, DEVICE, LASTING, PEERS, ROWS, SATURATED_CORE, Row, Target
 
 TITLES = {
     "rate": "Deliveries/s", "cpu": "CPU", "p50": "p50", "p99": "p99", "delay": "Send delay", "bytes": "Bytes",
-    "connects": "Connections/s", "refused": "Refused", "stored": "Stored/s", "store_cpu": "CPU to store",
-    "faults": "Faults",
+    "refused": "Refused", "stored": "Stored/s", "store_cpu": "CPU to store", "faults": "Faults",
 }
-TIMES = {"cpu", "p50", "p99", "delay", "store_cpu"}
-# The metrics that the generator can limit.
-RATES = {"rate", "connects"}
+TIMES = {"cpu", "p50", "p99", "delay", "store_cpu", "connect_cpu", "return_cpu"}
 COLUMNS = {
     CAPACITY: ["rate", "cpu", "p50", "p99", "faults"],
     "real": ["cpu", "p50", "p99", "faults"],
     "fleet": ["cpu", "p50", "p99", "delay", "faults"],
     "saturated": ["cpu", "rate", "faults"],
-    "memory": ["bytes", "connects"],
-    "tls": ["p50", "p99", "connects", "refused", "faults"],
-    "burst": ["cpu", "rate", "faults"],
+    "memory": ["bytes", "cpu"],
+    "tls": ["p50", "p99", "refused", "faults"],
     "stored": ["rate", "cpu", "p50", "p99", "faults"],
-    "connect": ["cpu", "connects"],
     "offline": ["stored", "store_cpu", "cpu", "faults"],
     "bifromq": ["rate", "cpu", "p50", "p99", "faults"],
 }
+# The tables whose runs last for a set time.
+TIMED = {CAPACITY, "real", "fleet", "saturated", "stored", "memory"}
 # README.md shows at most six rows, with Apus's default settings. They include rows that Apus loses.
 HEADLINE = [
-    (CAPACITY, "rate", "**Capacity of half a core:** messages per second from 6,000 TLS devices, p99 below 50 ms"),
+    (SATURATED_CORE, "rate",
+     "**Capacity of half a core:** messages per second from 6,000 TLS devices that await each PUBACK"),
     ("stored-1n", "rate", "**Saturation:** messages per second from 20 publishers without TLS"),
     ("real-1n-3000", "cpu", "**CPU** per message from 3,000 TLS devices to a quick backend"),
     (COMMANDS, "cpu", "**CPU** per command to one of those devices"),
     ("slow-backend", "p50", "**Latency,** median, to a backend that takes 20 ms per message"),
     ("idle-tls", "bytes", "**Memory:** bytes for an idle TLS connection with a clean session"),
 ]
+# The life of a device: the beginning of the names of its rows, their metric, and the event.
+EVENTS = [
+    ("returns", "connect_cpu", "A new device connects"),
+    ("returns", "return_cpu", "It returns"),
+    ("sensors", "cpu", "A battery sensor sends a reading"),
+    ("keep-alives", "cpu", "A keep-alive"),
+]
+# With fewer resumed handshakes than this share, a figure is not that of a resumption.
+RESUMED_MIN = 0.9
+FULL_HANDSHAKE_NOTE = "\n‡ The broker did not resume the TLS sessions, so this includes a full handshake.\n"
 MISSING = "–"
 LOWER_BOUND_NOTE = "\n† The load generator was the limit, so that broker may carry more.\n"
 
@@ -81,24 +89,18 @@ def cell(results: Results, row: Row, broker: str, metric: str) -> str:
     if metric == "faults":
         return number(sum(values))
     text = quantity(metric, statistics.median(values))
-    if metric in RATES and results.median(row.name, broker, "generator_bound"):
+    if metric == "rate" and results.median(row.name, broker, "generator_bound"):
         return text + " †"
-    return text + (spread(values) if metric == "cpu" else "")
+    return text + (spread(values) if metric.endswith("cpu") else "")
 
 
 def conditions(results: Results) -> str:
     return markdown(["Item", "Value"], ([name, value] for name, value in results.conditions.items()))
 
 
-def output(results: Results, row: Row) -> str:
-    return "".join(f"- {line}\n" for line in results.outputs.get(row.name, [])) or "Not measured.\n"
-
-
 def headline(results: Results) -> str:
     """The table of README.md, and its origin. A broker that was not measured has no column."""
     def figure(row: str, broker: str, metric: str) -> str:
-        if row == CAPACITY and results.runs[row].get(broker) == []:
-            return missing_capacity(results, broker)
         is_lower_bound = metric == "rate" and bool(results.median(row, broker, "generator_bound"))
         return quantity(metric, results.median(row, broker, metric)) + " †" * is_lower_bound
 
@@ -106,7 +108,7 @@ def headline(results: Results) -> str:
         version = re.search(r"\d+(\.\d+)+", results.conditions.get(broker, ""))
         return f"{broker} {version[0]}" if version and broker != APUS else broker
 
-    shown = [(row, metric, title) for row, metric, title in HEADLINE if row in results.runs]
+    shown = [(row, metric, title) for row, metric, title in HEADLINE if results.has(row)]
     brokers = [one for one in (APUS, *PEERS) if any(results.runs[row].get(one) for row, _, _ in shown)]
     text = markdown(
         ["QoS 1, 256 B, persistent sessions", *map(heading, brokers)],
@@ -117,7 +119,9 @@ def headline(results: Results) -> str:
         text += (f"\nApus has its default number of event loops ({loops}), and FlashMQ as many threads. "
                  "On half a core, each has one.\n")
     if shown:
-        text += f"\nMeasured with commit {results.conditions['Commit']} on {results.conditions['Processor']}.\n"
+        rounds = min(len(runs) for row, _, _ in shown for one in brokers if (runs := results.runs[row].get(one)))
+        text += f"\nMeasured with commit {results.conditions['Commit']} on {results.conditions['Processor']}."
+        text += f" Each figure is the median of {rounds} alternating rounds." * (rounds > 1) + "\n"
     return text
 
 
@@ -125,13 +129,31 @@ def details(results: Results, table: str) -> str:
     """One line for each row and broker. The column of the brokers is omitted if no row has peers."""
     rows = [row for row in ROWS if row.table == table and row.name in results.runs]
     has_peers = any(len(results.runs[row.name]) > 1 for row in rows)
-    text = markdown(
-        ["Workload", *["Broker"] * has_peers, *(TITLES[metric] for metric in COLUMNS[table])],
-        ([row.title if index == 0 else "", *[broker] * has_peers,
-          *(cell(results, row, broker, metric) for metric in COLUMNS[table])]
+    is_timed = table in TIMED and any(row.name in results.timings for row in rows)
+    titles = ["CPU of a connect" if (table, one) == ("memory", "cpu") else TITLES[one] for one in COLUMNS[table]]
+    return markdown(
+        ["Workload", *["Runs"] * is_timed, *["Broker"] * has_peers, *titles],
+        ([row.title * (index == 0), *[results.timings.get(row.name, "") * (index == 0)] * is_timed,
+          *[broker] * has_peers, *(cell(results, row, broker, metric) for metric in COLUMNS[table])]
          for row in rows for index, broker in enumerate(results.runs[row.name])))
-    # The pages explain the mark beside the tables of deliveries.
-    return text + LOWER_BOUND_NOTE * ("†" in text and "connects" in COLUMNS[table])
+
+
+def device(results: Results) -> str:
+    """The CPU time of each event, with a column for each broker."""
+    def figure(row: Row, broker: str, metric: str) -> str:
+        if broker not in results.runs[row.name]:
+            return MISSING
+        resumed = results.median(row.name, broker, "resumed")
+        is_full = row.uses_tls and metric != "connect_cpu" and resumed is not None and resumed < RESUMED_MIN
+        faults = sum(results.values(row.name, broker, "faults"))
+        return cell(results, row, broker, metric) + " ‡" * is_full + f", {number(faults)} faults" * bool(faults)
+
+    shown = [(row, metric, event) for name, metric, event in EVENTS for row in ROWS
+             if row.table == DEVICE and row.name.startswith(name) and row.name in results.runs]
+    brokers = [one for one in (APUS, *PEERS) if any(one in results.runs[row.name] for row, _, _ in shown)]
+    text = markdown(["Event", *brokers], (
+        [f"{event} {row.title}", *(figure(row, one, metric) for one in brokers)] for row, metric, event in shown))
+    return text + FULL_HANDSHAKE_NOTE * ("‡" in text)
 
 
 def lasting(results: Results) -> str:
@@ -176,10 +198,10 @@ def render(results: Results) -> dict[str, str]:
             ["Workload", "Measure", "Apus", "Compared with", "Ratio", "Target", "Result"],
             (judge(results, row, target) for row in ROWS if row.name in results.runs for target in row.targets)),
         LASTING: lasting(results),
+        DEVICE: device(results),
         "conditions": conditions(results),
         "headline": headline(results),
     }
-    tables |= {row.table: output(results, row) for row in ROWS if row.script}
     return tables | {table: details(results, table) for table in COLUMNS}
 
 
