@@ -1,5 +1,6 @@
 """Checks the accounts of memory and disk against reality: `measure_memory.py [PART...]`.
 
+sizes      prints the charge for each kind of stored state, for the table in SCALING.md
 accounts   grows each kind of state, and compares the charges with resident memory and with the directory
 limits     grows each kind through a front node until it is refused, beside another tenant
 queues     compares offline sessions that have 100 expiring messages with empty ones [SESSIONS=100000]
@@ -32,6 +33,8 @@ DECAY_SECONDS = 15
 CHECKPOINT_SECONDS = 30
 # A node that reads nothing empties the store's cache within this time (`RocksStateStore.cacheIdleSecondsMax`).
 CACHE_IDLE_SECONDS = 30
+# Closed connections have left the accounts within this time.
+SETTLE_SECONDS = 3
 CHARGED = 'apus_tenant_memory_bytes{tenant="maker"}'
 Results = Iterator[tuple[bool, str]]
 
@@ -55,6 +58,32 @@ def grow(state: State, step: Callable[[State], int], charged: int) -> int:
         count += sum(step(state) for _ in range(1 + count // 2_000))
     time.sleep(CHECKPOINT_SECONDS + DECAY_SECONDS)
     return count
+
+
+def sizes() -> Results:
+    def queue(state: State) -> int:
+        state.connect([own])
+        state.count -= BATCH
+        return state.publish(own, 50)
+
+    own = "fleet/%/commands"
+    further = [f"fleet/%/channel/{number}/commands" for number in range(4)]
+    kinds: dict[str, Callable[[State], int]] = {
+        "session with one filter": lambda state: state.connect([own]),
+        "session with four further filters": lambda state: state.connect([own, *further]),
+        "session with one filter and a queued message": queue,
+        **{name: step for name, step in KINDS.items() if "message" in name}}
+    for name, step in kinds.items():
+        with harness.Cluster() as cluster:
+            node = cluster.start(1, OPTIONS)[0]
+            with contextlib.closing(State(node)) as state:
+                # The first thousand include the fixed costs of a tenant.
+                counts, charges = [], []
+                for _ in range(2):
+                    counts.append(sum(step(state) for _ in range(5)))
+                    time.sleep(SETTLE_SECONDS)
+                    charges.append(node.metrics()[CHARGED])
+            yield counts == [5 * BATCH] * 2, f"{name}: {(charges[1] - charges[0]) / (5 * BATCH):.0f} B"
 
 
 def accounts() -> Results:
@@ -168,7 +197,7 @@ def downloads() -> Results:
 
 
 def main() -> int:
-    parts = {part.__name__: part for part in (accounts, limits, queues, downloads)}
+    parts = {part.__name__: part for part in (sizes, accounts, limits, queues, downloads)}
     if set(sys.argv[1:]) - set(parts):
         sys.exit(__doc__)
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
