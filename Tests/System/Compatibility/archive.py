@@ -21,6 +21,7 @@ import format6  # noqa: E402
 import format7  # noqa: E402
 import format8  # noqa: E402
 import format9  # noqa: E402
+import format10  # noqa: E402
 from broker import Cluster, wait_until  # noqa: E402
 from client import Client  # noqa: E402
 
@@ -76,6 +77,7 @@ def fill(cluster):
     format7.create(node)
     format8.create(node)
     format9.create(node)
+    format10.create(node)
     publish(node, range(25))
     for one in cluster.nodes:
         one.process.terminate()
@@ -87,6 +89,7 @@ def fill(cluster):
     publish(node, range(25, 50))
     format8.finish(node)
     format9.finish(node)
+    format10.finish(node)
     configure(node)
     export = node.ctl("export", "-")
     export.check_returncode()

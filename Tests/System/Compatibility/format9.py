@@ -59,6 +59,8 @@ def withdraw(node: Node) -> None:
 
 
 def purge(node: Node) -> None:
+    # A purged tenant admits no client until it is created again.
+    node.change("PUT", f"/tenants/{PURGED_TENANT}", {"settings": {}})
     client = Client(node, "ghost", f"{PURGED_TENANT}/ghost", is_persistent=True, is_new=True)
     client.subscribe("haunts", qos=1)
     client.publish("state", "here", is_retained=True)

@@ -27,6 +27,7 @@ The folders differ as follows:
 - From format-7 (0.9.0) on, it also has what format7.py describes.
 - From format-8 (0.10.0) on, it also has what format8.py describes.
 - From format-9 (0.11.0) on, it also has what format9.py describes.
+- From format-10 (0.12.0) on, it also has what format10.py describes.
 
 Unless those files say so, no message is in flight. expected.json is what the release itself reads from its data,
 or what 0.10.0 reads from that of 4e72cfc3 and e8bafa23.
@@ -60,6 +61,7 @@ import format6  # noqa: E402
 import format7  # noqa: E402
 import format8  # noqa: E402
 import format9  # noqa: E402
+import format10  # noqa: E402
 import log_stream  # noqa: E402
 from broker import PATIENCE_SECONDS, Cluster, Failure, wait_until  # noqa: E402
 from interface import Interface, is_announced  # noqa: E402
@@ -128,6 +130,8 @@ def steps(cluster, release):
         yield "backlogs", format8.drain(nodes[0])
     if format9.is_in(release):
         yield "mounts", format9.drain(nodes[0])
+    if format10.is_in(release):
+        yield "platform", format10.drain(nodes[0])
     if release in STREAM_RELEASES:
         yield "history", log_stream.drain(nodes)
     if release in (SINK_RELEASE, *STREAM_RELEASES):
