@@ -10,33 +10,25 @@ package struct Argument<Value: ParameterValue>: ParameterSource {
     }
 
     private var storage: ParameterStorage<Value>
-    private let parsing: Parsing
-    private let help: ArgumentHelp
-    private let completion: CompletionKind?
 
     package init(
         parsing: Parsing = .inOrder, help: ArgumentHelp = "", completion: CompletionKind? = nil
     ) {
-        storage = ParameterStorage(default: Value.absent)
-        self.parsing = parsing
-        self.help = help
-        self.completion = completion
+        let kind: Parameter.Kind = parsing == .inOrder ? .positional : .trailing
+        storage = ParameterStorage(kind, default: Value.absent, help: help, completion: completion)
     }
 
     package init(wrappedValue: Value, help: ArgumentHelp = "", completion: CompletionKind? = nil) {
-        self.init(help: help, completion: completion)
-        storage = ParameterStorage(default: wrappedValue)
+        storage = ParameterStorage(
+            .positional, default: wrappedValue, help: help, completion: completion)
     }
 
     package var wrappedValue: Value {
         get { storage.value }
-        set { storage.value = newValue }
+        set { storage = storage.assigning(newValue) }
     }
 
-    func parameters(for property: String) -> [Parameter] {
-        let kind: Parameter.Kind = parsing == .inOrder ? .positional : .trailing
-        return [storage.parameter(kind, property: property, help: help, completion: completion)]
-    }
+    func parameters(for property: String) -> [Parameter] { storage.parameters(for: property) }
 }
 
 extension Argument: Sendable where Value: Sendable {}

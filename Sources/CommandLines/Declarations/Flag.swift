@@ -14,19 +14,28 @@ package struct Flag<Value: Equatable>: ParameterSource {
     private typealias Choice = (names: [String], value: Value)
 
     private var storage: ParameterStorage<Value>
-    private let help: ArgumentHelp
-    private let isExclusive: Bool
-    /// The flags for a property's name, each with the value that it sets.
-    private let choices: @Sendable (String) -> [Choice]
 
+    /// `choices` returns the flags for a property's name, each with the value that it sets.
     private init(
         default value: Value, help: ArgumentHelp, isExclusive: Bool = false,
         choices: @escaping @Sendable (String) -> [Choice]
     ) {
-        storage = ParameterStorage(default: value)
-        self.help = help
-        self.isExclusive = isExclusive
-        self.choices = choices
+        storage = ParameterStorage(default: value) { storage, property in
+            let choices = choices(property)
+            let standard = choices.first { $0.value == value }?.names.first ?? ""
+            return choices.enumerated().map { index, choice in
+                Parameter(
+                    kind: .flag, names: choice.names, property: property, help: help,
+                    defaultText: index == 0 ? standard : "", isAlternative: index > 0
+                ) { _ in
+                    if isExclusive, let earlier = storage.parsed, earlier != choice.value {
+                        return false
+                    }
+                    storage.parsed = .some(choice.value)
+                    return true
+                }
+            }
+        }
     }
 
     package init(wrappedValue: Value, name: NameSpecification = .long, help: ArgumentHelp = "")
@@ -56,25 +65,10 @@ package struct Flag<Value: Equatable>: ParameterSource {
 
     package var wrappedValue: Value {
         get { storage.value }
-        set { storage.value = newValue }
+        set { storage = storage.assigning(newValue) }
     }
 
-    func parameters(for property: String) -> [Parameter] {
-        let choices = choices(property)
-        let standard = choices.first { $0.value == storage.defaultValue }?.names.first ?? ""
-        return choices.enumerated().map { index, choice in
-            Parameter(
-                kind: .flag, names: choice.names, property: property, help: help,
-                defaultText: index == 0 ? standard : "", isAlternative: index > 0
-            ) { _ in
-                if isExclusive, let earlier = storage.parsed, earlier != choice.value {
-                    return false
-                }
-                storage.parsed = .some(choice.value)
-                return true
-            }
-        }
-    }
+    func parameters(for property: String) -> [Parameter] { storage.parameters(for: property) }
 }
 
 extension Flag: Sendable where Value: Sendable {}

@@ -3,39 +3,28 @@
 @propertyWrapper
 package struct Option<Value: ParameterValue>: ParameterSource {
     private var storage: ParameterStorage<Value>
-    private let name: NameSpecification
-    private let help: ArgumentHelp
-    private let completion: CompletionKind?
 
     package init(
         name: NameSpecification = .long, help: ArgumentHelp = "", completion: CompletionKind? = nil
     ) {
-        storage = ParameterStorage(default: Value.absent)
-        self.name = name
-        self.help = help
-        self.completion = completion
+        storage = ParameterStorage(
+            .option, default: Value.absent, name: name, help: help, completion: completion)
     }
 
     package init(
         wrappedValue: Value, name: NameSpecification = .long, help: ArgumentHelp = "",
         completion: CompletionKind? = nil
     ) {
-        self.init(name: name, help: help, completion: completion)
-        storage = ParameterStorage(default: wrappedValue)
+        storage = ParameterStorage(
+            .option, default: wrappedValue, name: name, help: help, completion: completion)
     }
 
     package var wrappedValue: Value {
         get { storage.value }
-        set { storage.value = newValue }
+        set { storage = storage.assigning(newValue) }
     }
 
-    func parameters(for property: String) -> [Parameter] {
-        [
-            storage.parameter(
-                .option, names: name.names(for: property), property: property, help: help,
-                completion: completion)
-        ]
-    }
+    func parameters(for property: String) -> [Parameter] { storage.parameters(for: property) }
 }
 
 extension Option: Sendable where Value: Sendable {}

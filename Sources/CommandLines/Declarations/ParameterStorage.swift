@@ -1,56 +1,66 @@
 import Base
 
-/// The value behind a property wrapper.
+/// The value and the declaration behind a property wrapper.
 ///
-/// `Mirror` gives the parser only copies of a command's properties, so the parser writes to a cell
-/// that all copies share. It does so before the command runs, on the same thread. An assignment to
-/// the property bypasses the cell, and therefore changes no other copy.
-struct ParameterStorage<Value> {
-    private final class Cell {
-        var parsed: Value?
-    }
+/// `Mirror` gives the parser only copies of a command's properties, so the parser writes to this
+/// object, which all copies share. It does so before the command runs, on the same thread. An
+/// assignment to the property replaces the object, and therefore changes no other copy.
+///
+/// A wrapper must store nothing else. The compiler generates code that copies each command field
+/// by field, and larger wrappers would make that code a large part of the program.
+final class ParameterStorage<Value> {
+    /// Returns the parameters that write to a storage, for the name of its property.
+    typealias Declaration = (ParameterStorage, _ property: String) -> [Parameter]
 
-    private let cell = Cell()
-    private var assigned: Value?
     /// Nil if the parameter is required.
-    let defaultValue: Value?
-
-    init(default defaultValue: Value?) { self.defaultValue = defaultValue }
-
+    private let defaultValue: Value?
     /// Nil until the command line gives a value.
-    var parsed: Value? {
-        get { cell.parsed }
-        nonmutating set { cell.parsed = newValue }
+    var parsed: Value?
+    private var assigned: Value?
+    private let declaration: Declaration
+
+    init(default defaultValue: Value?, declaration: @escaping Declaration) {
+        self.defaultValue = defaultValue
+        self.declaration = declaration
     }
 
     var value: Value {
-        get {
-            for case let value? in [assigned, parsed, defaultValue] { return value }
-            invariantFailed("a required parameter was read before it was parsed")
-        }
-        set { assigned = .some(newValue) }
+        for case let value? in [assigned, parsed, defaultValue] { return value }
+        invariantFailed("a required parameter was read before it was parsed")
     }
+
+    /// A new storage with this declaration and another value.
+    func assigning(_ value: Value) -> ParameterStorage {
+        let storage = ParameterStorage(default: defaultValue, declaration: declaration)
+        storage.assigned = .some(value)
+        return storage
+    }
+
+    func parameters(for property: String) -> [Parameter] { declaration(self, property) }
 }
 
 extension ParameterStorage where Value: ParameterValue {
-    /// The parameter that parses its words into this storage.
-    func parameter(
-        _ kind: Parameter.Kind, names: [String] = [], property: String, help: ArgumentHelp,
-        completion: CompletionKind?
-    ) -> Parameter {
-        let values = Value.allValueStrings
-        return Parameter(
-            kind: kind, names: names, property: property, help: help,
-            isRequired: defaultValue == nil, isRepeating: Value.isRepeating,
-            defaultText: defaultValue?.defaultValueDescription ?? "", allValues: values,
-            completion: completion ?? (values.isEmpty ? nil : .list(values))
-        ) { word in
-            guard let value = Value.parse(word, after: parsed) else { return false }
-            parsed = .some(value)
-            return true
+    /// The storage of one parameter that takes words. A positional parameter has no `name`.
+    convenience init(
+        _ kind: Parameter.Kind, default defaultValue: Value?, name: NameSpecification? = nil,
+        help: ArgumentHelp, completion: CompletionKind?
+    ) {
+        self.init(default: defaultValue) { storage, property in
+            let values = Value.allValueStrings
+            let parameter = Parameter(
+                kind: kind, names: name?.names(for: property) ?? [], property: property, help: help,
+                isRequired: defaultValue == nil, isRepeating: Value.isRepeating,
+                defaultText: defaultValue?.defaultValueDescription ?? "", allValues: values,
+                completion: completion ?? (values.isEmpty ? nil : .list(values))
+            ) { word in
+                guard let value = Value.parse(word, after: storage.parsed) else { return false }
+                storage.parsed = .some(value)
+                return true
+            }
+            return [parameter]
         }
     }
 }
 
-// The cell is written only while the command line is parsed, before a command starts any thread.
+// `parsed` is written only while the command line is parsed, before a command starts any thread.
 extension ParameterStorage: @unchecked Sendable where Value: Sendable {}
