@@ -63,6 +63,7 @@ NIGHTLY = [
     Check("rehearsal SEED={seed}", limit=30, planned=15, night=4),
     Check("rollout", limit=30, planned=10, night=4),
     Check("repair-test", limit=15, planned=3, night=4),
+    Check("large-memory ARGS='--nodes 3'", limit=20, planned=5, night=4),
 
     Check("fuzz-api", limit=60, planned=15, night=5),
     Check("fuzz-all SEED={seed} EACH=10", limit=30, planned=9, night=5),
@@ -97,6 +98,7 @@ RELEASE = [
     Check("rehearsal ARGS='--short --sabotage'", limit=30),
     Check("migration-test SEED={seed}", limit=30),
     Check("stalling-disk", limit=15),
+    Check("large-memory", limit=40),
     Check("shards", limit=30),
     Check("measure-memory", limit=120),
     Check("million", limit=300),

@@ -298,6 +298,11 @@ rollout: deps ## let 10,000 slow devices fetch 1 MiB within a memory limit [ARGS
 	$(call build,apus)
 	python3 -B Tests/System/EndToEnd/rollout.py $(ARGS)
 
+.PHONY: large-memory
+large-memory: deps ## move 8 MB messages through three and five nodes in poor conditions, within a memory limit [ARGS="slow-link --nodes 3"]
+	$(call build,apus)
+	python3 -B Tests/System/EndToEnd/large_memory.py $(ARGS)
+
 .PHONY: shards
 shards: deps ## as root: load three nodes from four generators, and merge them [ARGS="-k memory"]
 	Packaging/install-deps.sh --cluster
