@@ -13,7 +13,8 @@ final class SnapshotThread: @unchecked Sendable {
     private let repair: StateRepair
     /// The bytes of the rows that the workers have not loaded yet.
     private let loadingBytes = AtomicCells(count: 1)
-    private let isStopping = Guarded(false)
+    /// 1 once the thread is to stop.
+    private let stopping = AtomicCells(count: 1)
 
     init(_ store: any StateStore, _ repair: StateRepair) {
         stage = SnapshotStage(store)
@@ -36,7 +37,7 @@ final class SnapshotThread: @unchecked Sendable {
     func load(_ bounds: KeyBounds, then deliver: @escaping @Sendable (StateRows) -> Void) {
         run { [self] stage throws(StoreError) in
             while loadingBytes.load(0) >= SnapshotLimits.loadingBytesMax {
-                if isStopping.withLock({ $0 }) { return }
+                if stopping.load(0) != 0 { return }
                 BlockingPool.pause(LargeMemory.pollInterval)
             }
             let rows = try stage.rows(in: bounds)
@@ -48,7 +49,7 @@ final class SnapshotThread: @unchecked Sendable {
     func finishLoading(_ rows: StateRows) { loadingBytes.subtract(0, UInt64(rows.bytes.count)) }
 
     func stop() {
-        isStopping.withLock { $0 = true }
+        stopping.publish(0, 1)
         thread.stop()
     }
 }
