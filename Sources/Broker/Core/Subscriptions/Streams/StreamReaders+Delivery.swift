@@ -19,7 +19,6 @@ extension StreamReaders {
         else { return false }
         if let stored = session.pointee.stored {
             return !services.nodeLoad.isDiskFull
-                && !(subscription.awaitsPool && services.nodeLoad.large.isFull(.forwards))
                 && (stored.sentThrough >= subscription.fedThrough || stored.isIdle)
                 && services.backlogAllowance(subscription.tenant).admitsReplay(
                     hasOpenPage: stored.openSizes.contains(subscription.fedThrough),
@@ -29,7 +28,10 @@ extension StreamReaders {
             && services.hasRoom(for: subscription.options.maximumQoS, by: .stream, session)
     }
 
-    func deliver(_ page: StreamPage, _ subscription: StreamSubscription, _ session: SessionHandle) {
+    func deliver(
+        _ page: StreamPage, _ subscription: StreamSubscription,
+        admission: LargeMemory.Admission? = nil, _ session: SessionHandle
+    ) {
         subscription.catchUpWithTails()
         if services.now > subscription.excusedUntil {
             subscription.reader.excuseTrimming(before: [])
@@ -48,7 +50,9 @@ extension StreamReaders {
             return store(subscription, queuing: Array(insert.bytes), session)
         }
         guard hasRoom(subscription, session) else { return delay(subscription, as: .blocked) }
-        if let stored = session.pointee.stored { return feed(page, subscription, stored, session) }
+        if let stored = session.pointee.stored {
+            return feed(page, subscription, admission, stored, session)
+        }
         deliverer.shareFrames(false)
         let firstSequence = session.pointee.windows.outbound.next
         offer(page, subscription, by: .stream, session) { message, permit in
@@ -161,15 +165,17 @@ extension StreamReaders {
     // MARK: Persistent sessions
 
     private func feed(
-        _ page: StreamPage, _ subscription: StreamSubscription, _ stored: StoredState,
-        _ session: SessionHandle
+        _ page: StreamPage, _ subscription: StreamSubscription, _ admission: LargeMemory.Admission?,
+        _ stored: StoredState, _ session: SessionHandle
     ) {
-        var charge: LargeMemory.Admission?
         // A large message ends its page.
         let isLarge = page.items.last?.record.count ?? 0 >= services.largeBytesMin
-        if isLarge { charge = services.nodeLoad.large.reserve(page.bytes.count, in: .forwards) }
-        subscription.awaitsPool = isLarge && charge == nil
-        if subscription.awaitsPool { return delay(subscription, as: .blocked) }
+        subscription.largePageBytes = isLarge ? page.bytes.count : 0
+        var charge: LargeMemory.Admission?
+        if isLarge {
+            charge = admission ?? services.nodeLoad.large.reserve(page.bytes.count, in: .forwards)
+            if charge == nil { return delay(subscription, as: .blocked) }
+        }
         var insert = InsertEncoder(tenant: services.tenants.name(of: subscription.tenant))
         let terms = InsertTerms(limits: stored.limits)
         let options = DeliveryOptions(
@@ -218,10 +224,7 @@ extension StreamReaders {
         propose(
             .advance(from: subscription.stored.cursor, insert: insert),
             StoredReplay(subscription.stored.subscription, new), session
-        ) { [self] in
-            fed(subscription, to: new, $0)
-            if charge != nil { resumeAwaitingPool() }
-        }
+        ) { [self] result in withExtendedLifetime(charge) { fed(subscription, to: new, result) } }
     }
 
     /// After an unknown outcome, the result of the next feed shows where the stored cursor is.

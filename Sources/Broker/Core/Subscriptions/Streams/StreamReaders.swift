@@ -17,6 +17,15 @@ final class StreamReaders {
         case history, live
     }
 
+    /// A subscription that waits for a page.
+    private struct Reader {
+        let subscription: StreamSubscription
+        let kind: ReadKind
+        var charge: WindowCharge
+        /// Pays for a page that is expected to be large.
+        let admission: LargeMemory.Admission?
+    }
+
     /// The reads of history that one tenant may have in flight. Their pages can be large.
     private static var historyReadsMax: Int { 2 }
     /// The live reads that one tenant may have in flight. Each asks for only `pageBytesMin`.
@@ -47,9 +56,9 @@ final class StreamReaders {
         TenantWindows<StreamSubscription>(limit: $0)
     }
     /// The subscriptions that share each read in flight.
-    private var reads:
-        [StreamRead: [(subscription: StreamSubscription, kind: ReadKind, charge: WindowCharge)]] =
-            [:]
+    private var reads: [StreamRead: [Reader]] = [:]
+    /// The subscriptions that wait for the pool `forwards`, oldest first.
+    private var poolWaiters: [(subscription: StreamSubscription, since: Instant)] = []
     var tails: [SessionName: PartitionTail] = [:]
     /// By serial, the subscriptions that have a `noticeAt`.
     var awaitingNotice: [UInt64: StreamSubscription] = [:]
@@ -142,23 +151,40 @@ final class StreamReaders {
         where one.phase == .blocked && hasRoom(one, session) { schedule(one) }
     }
 
-    /// Call this when a large page has left the pool `forwards`. The next tick notices what other
-    /// workers have freed.
-    func resumeAwaitingPool() {
-        for one in delayed where one.awaitsPool && one.phase == .blocked { schedule(one) }
-    }
-
     /// Starts the reads for which the windows have room. Call this at the end of a turn.
     func advance() {
         advance(.history)
         advance(.live)
+        if !poolWaiters.isEmpty { advancePoolWaiters() }
+    }
+
+    @inline(never)
+    private func advancePoolWaiters() {
+        while let (next, since) = poolWaiters.first {
+            if next.phase == .busy {
+                guard
+                    let admission = services.nodeLoad.large.reserve(
+                        next.largePageBytes, in: .forwards, waitingSince: since, now: services.now)
+                else {
+                    return services.reviewLargeRecords(by: services.now + LargeMemory.pollInterval)
+                }
+                read(next, as: .history, admission: admission)
+            }
+            poolWaiters.removeFirst()
+        }
     }
 
     private func advance(_ kind: ReadKind) {
         guard windows[kind.rawValue].hasWaiters else { return }
         while let next = windows[kind.rawValue].next(now: services.now) {
             guard next.phase == .busy, let session = services.find(next.session) else { continue }
-            hasRoom(next, session) ? read(next, as: kind) : delay(next, as: .blocked)
+            if !hasRoom(next, session) {
+                delay(next, as: .blocked)
+            } else if next.largePageBytes > 0 {
+                poolWaiters.append((next, services.now))
+            } else {
+                read(next, as: kind)
+            }
         }
     }
 
@@ -195,7 +221,10 @@ final class StreamReaders {
         services.query(query, about: name) { handle($0 ?? []) }
     }
 
-    private func read(_ subscription: StreamSubscription, as kind: ReadKind) {
+    private func read(
+        _ subscription: StreamSubscription, as kind: ReadKind,
+        admission: LargeMemory.Admission? = nil
+    ) {
         if subscription.awaitsStream, waitsForNewStream(subscription) { return }
         guard
             var read = subscription.reader.nextRead(
@@ -215,8 +244,9 @@ final class StreamReaders {
             reads[read] != nil
             || send(.streamRead(query), to: read.partition) { [self, read] in readDone(read, $0) }
         guard isSent else { return delay(subscription, as: .failed) }
+        let charge = windows[kind.rawValue].charge(1, to: subscription.tenant)
         reads[read, default: []].append(
-            (subscription, kind, windows[kind.rawValue].charge(1, to: subscription.tenant)))
+            Reader(subscription: subscription, kind: kind, charge: charge, admission: admission))
     }
 
     private func readDone(_ read: StreamRead, _ result: [UInt8]) {
@@ -228,7 +258,7 @@ final class StreamReaders {
             else { continue }
             if let page {
                 subscription.awaitsStream = false
-                deliver(page, subscription, session)
+                deliver(page, subscription, admission: reader.admission, session)
             } else if InboxResult.status(of: result) == .noSession, !subscription.awaitsStream,
                 !router.isLeaseSuspended
             {

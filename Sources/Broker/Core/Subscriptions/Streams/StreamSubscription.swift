@@ -32,8 +32,9 @@ final class StreamSubscription {
     var isLive = false
     /// Whether the next tick looks at it.
     var awaitsTick = false
-    /// Whether its next page is large, and has found the pool `forwards` full.
-    var awaitsPool = false
+    /// The size of the last page for a persistent session if that had a large message, or else 0.
+    /// The next read first takes as much from the pool `forwards`.
+    var largePageBytes = 0
     /// By partition, the tails in which it is parked.
     var tails: [Int: PartitionTail] = [:]
     /// Whether it was resumed and has not found its stream yet. It then outlasts a deletion.
