@@ -8,10 +8,11 @@ import unittest
 
 import harness
 from harness import PATIENCE_SECONDS, wait_until
+from large_memory import IMAGE, LIMIT_MIB, at_once
 from mqtt_client import Client
 from rollout import peak_mib
-from test_large_memory import IMAGE, LIMIT_MIB, OPTIONS, at_once
 
+OPTIONS = harness.UNTIMED | {"limits.memory": f"{LIMIT_MIB}MiB", "loops": 2}
 # Together, their images are as large as the limit.
 CLIENTS = 32
 
