@@ -53,7 +53,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--continue", dest="continues", action="store_true",
                         help="keep the rows in the output folder that have passed, and measure the others")
     parser.add_argument("--rounds", type=int, help="rounds of every row (default: 1 to 5)")
-    parser.add_argument("--seconds", type=float, help="measured time of every short run (default: 1 to 30)")
+    parser.add_argument("--seconds", type=float, help="measured time of every short run (default: 1 to 20)")
     parser.add_argument("--commit", help="the commit that apus was built from (default: HEAD)")
     parser.add_argument("--out", type=pathlib.Path, help="output folder (default: .build/bench or .build/bench-quick)")
     parser.add_argument("--quick", action="store_true",

@@ -104,7 +104,8 @@ def run(scenario: str) -> str:
 
 
 def saturated(name: str, title: str, scenario: str, others: tuple[str, ...], target: Target) -> Row:
-    return Row(name, "saturated", title, scenario, others, (target,), warmup=0.3, seconds=1, is_saturated=True)
+    return Row(name, "saturated", title, scenario, others, (target,), rounds=2, warmup=0.3, seconds=1,
+               is_saturated=True)
 
 
 def burst(preset: str, title: str) -> Row:
@@ -140,7 +141,7 @@ RESUME = " --tls-resume"
 ROWS = [
     replace(real(SATURATED_CORE, "Half a core, saturated: each device awaits its PUBACK",
                  f"{REAL} --publishers 6000 -F 1"), table=CAPACITY, is_pinned=True, is_saturated=True),
-    Row(CAPACITY, CAPACITY, "Half a core, p99 below 50 ms", run(CAPACITY), ALL, rounds=1, warmup=2, seconds=30,
+    Row(CAPACITY, CAPACITY, "Half a core, p99 below 50 ms", run(CAPACITY), ALL, rounds=1, warmup=2, seconds=20,
         uses_tls=True, is_pinned=True, devices=6000),
     real("real-1n-3000", "One node, 3,000/s"),
     real("slow-backend", "One node, 3,000/s, a backend that takes 20 ms",
@@ -148,7 +149,7 @@ ROWS = [
     replace(real(COMMANDS, "One node, 3,000 commands/s from six backends to random devices", run(COMMANDS)),
             devices=3000, rate=3000),
     replace(real("real-1n-3000-2ms", "One node, 3,000/s, `gatherEvents: 2ms`"), others=(),
-            targets=(Target("p99", 10_000),), options=",gatherEvents=2ms", rounds=2),
+            targets=(Target("p99", 10_000),), options=",gatherEvents=2ms", rounds=1),
     replace(real("real-3n-3000", "Three nodes, 3,000/s"), others=(BASELINE,), options=",nodes=3", rounds=2),
     device("returns", "without TLS", run("returns"), 1000, "tcp"),
     device("returns", "with TLS", run("returns") + RESUME, 1000, "tls"),
@@ -179,8 +180,10 @@ ROWS = [
            Target("bytes", 1, (MOSQUITTO,))),
     Row("H", "tls", "H. 1,500 TLS connections at once", "preset tls-storm", (),
         (Target("p99", 20_000), Target("refused", 0)), rounds=1, uses_tls=True),
-    Row("stored-1n", "stored", "One node", STORED, (*PEERS, NATS, RABBITMQ), rounds=HEADLINE_ROUNDS, warmup=1,
-        is_saturated=True),
+    Row("stored-1n", "stored", "One node", STORED, PEERS, rounds=HEADLINE_ROUNDS, warmup=1, is_saturated=True),
+    # These brokers take long to start, so they have a row with one round.
+    Row("stored-synced", "stored", "One node, beside brokers that sync", STORED, (NATS, RABBITMQ), rounds=1, warmup=1,
+        seconds=5, is_saturated=True),
     Row("stored-3n", "stored", "Three nodes, three voters", STORED, (BASELINE, NATS), options=",nodes=3", rounds=1,
         warmup=1, seconds=5, is_saturated=True),
     Row("stored-1m", "stored", "One node, 1 MiB messages",
