@@ -1,10 +1,12 @@
 """Many clients with large messages in groups, streams, outboxes and HTTP bodies keep a node within its memory."""
 
 import base64
+import functools
 import json
 import threading
 import time
 import unittest
+from collections.abc import Callable
 
 import harness
 from harness import PATIENCE_SECONDS, wait_until
@@ -15,6 +17,10 @@ from rollout import peak_mib
 OPTIONS = harness.UNTIMED | {"limits.memory": f"{LIMIT_MIB}MiB", "loops": 2}
 # Together, their images are as large as the limit.
 CLIENTS = 32
+
+
+def for_all_clients(work: Callable[[int], None]) -> None:
+    at_once(*(functools.partial(work, index) for index in range(CLIENTS)))
 
 
 class LargeReaderTests(unittest.TestCase):
@@ -64,7 +70,7 @@ class LargeReaderTests(unittest.TestCase):
                     continue
                 numbers.append(payload[0] if payload[1:] == IMAGE else -1)
 
-        at_once(work, CLIENTS)
+        for_all_clients(work)
         self.assertEqual(sorted(numbers), list(range(CLIENTS)))
         self.assert_within_limit()
 
@@ -79,14 +85,14 @@ class LargeReaderTests(unittest.TestCase):
             for number in range(2):
                 self.assertTrue(readers[index].receive().payload == bytes([number]) + IMAGE)
 
-        at_once(read, CLIENTS)
+        for_all_clients(read)
         self.assert_within_limit()
 
     def test_persistent_sessions_publish_with_qos_2(self) -> None:
         with self.connect("backend", clean=False) as backend:
             self.assertEqual(backend.subscribe("images"), 1)
         cameras = [self.connect(f"camera-{number}", clean=False) for number in range(CLIENTS)]
-        at_once(lambda index: self.assertEqual(cameras[index].publish("images", IMAGE, qos=2), 0), CLIENTS)
+        for_all_clients(lambda index: self.assertEqual(cameras[index].publish("images", IMAGE, qos=2), 0))
         backend = self.connect("backend", clean=False)
         for _ in cameras:
             self.assertTrue(backend.receive().payload == IMAGE)
@@ -102,5 +108,5 @@ class LargeReaderTests(unittest.TestCase):
             uploaded.wait()
             self.assertTrue(self.call("GET", "/retained/images").json["payloadBase64"] == text)
 
-        at_once(transfer, CLIENTS)
+        for_all_clients(transfer)
         self.assert_within_limit()
