@@ -24,9 +24,22 @@ struct LargeBacklogTests {
         return memory.reserve(memory.limit(of: .forwards), in: .forwards)
     }
 
+    /// Older cluster versions copy large messages into their frames.
+    private func node(_ settings: [String: String] = [:], workers: Int) throws -> SettingRig {
+        let rig = try SettingRig(settings, workers: workers) {
+            $0.hasDisk = true
+            $0.versions = [.supported]
+        }
+        let isCurrent = rig.settle {
+            rig.rig.rigWorkers.allSatisfy { $0.worker.sendBuffer.versions.active.pullsLargeRecords }
+        }
+        #expect(isCurrent)
+        return rig
+    }
+
     @Test("an outbox keeps large messages on disk while their pool is full, and keeps their order")
     func outbox() throws {
-        let rig = try SettingRig(workers: 2) { $0.hasDisk = true }
+        let rig = try node(workers: 2)
         let reader = rig.connect("reader", to: 1, expiry: 600)
         #expect(rig.subscribe(reader, "t") == "0x2")
         var other = Self.fillForwards(rig.rig)
@@ -45,9 +58,7 @@ struct LargeBacklogTests {
 
     @Test("a group's large messages wait on disk while their tenant's memory is full")
     func group() throws {
-        let rig = try SettingRig(["TotalSessionMemoryBytes": "\(3 << 20)"], workers: 1) {
-            $0.hasDisk = true
-        }
+        let rig = try node(["TotalSessionMemoryBytes": "\(3 << 20)"], workers: 1)
         let members = (0..<12).map { rig.connect("member-\($0)", expiry: 600) }
         for member in members {
             #expect(rig.subscribe(member, "$share/g/t", qos: .atLeastOnce) == "0x1")
