@@ -72,6 +72,10 @@ struct SlowNodeTests {
 
         func start(_ traffic: Traffic) throws {
             try connect(senders, to: traffic == .uploads ? 1 : 0)
+            // The rig counts all unread input against this limit, and a socket would hold it.
+            for link in senders.compactMap(\.link) {
+                rig.rigWorkers[link.worker].port[link.key]?.inputLimit = .max
+            }
             try connect(
                 devices, to: traffic == .uploads ? 0 : 1, expiry: traffic == .retained ? 0 : 3_600)
             if traffic != .retained { try subscribe(devices) }
