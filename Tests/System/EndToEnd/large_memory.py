@@ -22,7 +22,7 @@ from collections.abc import Callable
 import harness
 from harness import UNTIMED, Node, wait_until
 from machine_faults import Machine
-from mqtt_client import Client
+from mqtt_client import Client, Closed
 from relays import spawn
 from rollout import neighbour, peak_mib
 
@@ -92,13 +92,13 @@ def at_once(*jobs: Callable[[], object]) -> None:
 
 
 class Fleet:
-    """Devices with persistent sessions. Each has a topic of its own, and all share one more."""
+    """Devices with persistent sessions. Each has a topic of its own, and all share two more."""
 
     def __init__(self, nodes: list[Node]) -> None:
         self.rounds = self.broadcasts = 0
         for number in range(DEVICES):
             with self.device(nodes, number) as device:
-                assert [device.subscribe(topic) for topic in (f"own/{number}", "all")] == [1, 1]
+                assert [device.subscribe(topic) for topic in (f"own/{number}", "all", "probe")] == [1, 1, 1]
 
     def device(self, nodes: list[Node], number: int) -> Client:
         return nodes[number % len(nodes)].connect(f"device-{number}", clean=False, timeout=PATIENCE_SECONDS)
@@ -107,6 +107,12 @@ class Fleet:
         with node.connect(timeout=PATIENCE_SECONDS) as sender:
             code = sender.publish(topic, bytes([turn]) + IMAGE, retain=topic == "all")
             assert code == 0, f"node {node.name} responds to '{topic}' with {code:#x}"
+
+    def is_served(self, node: Node) -> bool:
+        """Whether the queues of all devices take a message."""
+        with contextlib.suppress(Closed), node.connect(timeout=PATIENCE_SECONDS) as sender:
+            return sender.publish("probe") == 0
+        return False
 
     def upload(self, nodes: list[Node], broadcasts: bool = True) -> None:
         """Sends one image to each device at once, through all of the nodes, and a retained one to all devices."""
@@ -121,13 +127,14 @@ class Fleet:
         def receive(number: int) -> None:
             turns: dict[str, list[int]] = {f"own/{number}": [], "all": []}
             with self.device(nodes, number) as device:
-                for _ in range(rounds + broadcasts):
+                while sum(map(len, turns.values())) < rounds + broadcasts:
                     try:
                         message = device.receive()
                     except OSError as error:
                         raise AssertionError(f"device {number} got only {turns}") from error
-                    assert message.payload[1:] == IMAGE, f"device {number} got a damaged image"
-                    turns[message.topic].append(message.payload[0])
+                    if message.topic in turns:
+                        assert message.payload[1:] == IMAGE, f"device {number} got a damaged image"
+                        turns[message.topic].append(message.payload[0])
             assert list(turns.values()) == [list(range(rounds)), list(range(broadcasts))], turns
 
         at_once(*[functools.partial(receive, number) for number in range(DEVICES)])
@@ -185,6 +192,8 @@ def run(cluster: harness.Cluster, count: int, condition: str | None) -> tuple[Re
         # The last node misses more than the others keep in their logs, so it needs snapshots.
         first_peak = peak_mib(nodes[-1])
         nodes[-1].kill()
+        # A range has no quorum while one of its remaining replicas is behind.
+        wait_until(lambda: fleet.is_served(nodes[0]), "the other nodes serve all devices", PATIENCE_SECONDS)
         for _ in range(2):
             fleet.upload(nodes[:-1], broadcasts=False)
         at_once(lambda: catch_up(nodes[-1]), lambda: back_up(cluster))
