@@ -212,7 +212,10 @@ final class ReasonChecker {
         case .diskFull: return follows(.fullDisk)
         case .memoryPressure: return workload == .fleet && scenario.has(.memoryMiB)
         case .noPubPermission: return workload == .fleet && follows(.denyTopic)
-        case .noLocal, .oversize, .mailboxFull, .publishRate, .fanoutLimit,
+        case .mailboxFull:
+            // Large messages with QoS 0 have no queue in which to wait for a slow node.
+            return scenario.has(.largeEvery) && (isDisturbed || follows(.slowLinks))
+        case .noLocal, .oversize, .publishRate, .fanoutLimit,
             .invalidTopic, .retainRefused, .loopLate, .receiverRefused, .purged:
             return false
         }
