@@ -32,6 +32,11 @@ final class ClientRoute {
     var waiting: [CommandBatch] = []
     var waitingCommands = 0
     var waitingBytes = 0
+    @inline(__always)
+    var hasRoomForCommand: Bool {
+        waitingCommands < RangeLimits.waitingCommandsMax
+            && waitingBytes < RangeLimits.waitingBytesMax
+    }
     /// The request IDs of the queries to send at the next flush.
     var queries: [UInt64] = []
     /// When to resend the batches in flight.

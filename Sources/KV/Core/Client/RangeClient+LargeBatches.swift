@@ -10,11 +10,9 @@ extension RangeClient {
         mayExceedLimits: Bool = false, head: (inout ByteWriter) -> Void,
         tail: (inout ByteWriter) -> Void
     ) -> ProposalRefusal? {
-        let route: ClientRoute
-        switch admit(store, key, mayExceedLimits: mayExceedLimits) {
-        case .accepted(let found): route = found
-        case .refused(let refusal): return refusal
-        }
+        if let refusal = refusal(of: key) { return refusal }
+        guard let route = route(store, key) else { return .noRange }
+        guard mayExceedLimits || route.hasRoomForCommand else { return .tooManyWaiting }
         let batch = addBatch(to: route, now: now)
         batch.bytes.append(lengthPrefixed32: key)
         let lengthOffset = batch.bytes.count

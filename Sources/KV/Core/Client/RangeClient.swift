@@ -96,11 +96,9 @@ package final class RangeClient {
         mayExceedLimits: Bool = false,
         _ write: (inout ByteWriter) -> Void
     ) -> ProposalRefusal? {
-        let route: ClientRoute
-        switch admit(store, key, mayExceedLimits: mayExceedLimits) {
-        case .accepted(let found): route = found
-        case .refused(let refusal): return refusal
-        }
+        if let refusal = refusal(of: key) { return refusal }
+        guard let route = route(store, key) else { return .noRange }
+        guard mayExceedLimits || route.hasRoomForCommand else { return .tooManyWaiting }
         let batch = openBatch(of: route, now: now)
         let start = batch.bytes.count
         batch.bytes.append(lengthPrefixed32: key)
@@ -122,23 +120,11 @@ package final class RangeClient {
         return nil
     }
 
-    enum Admission {
-        case accepted(ClientRoute)
-        case refused(ProposalRefusal)
-    }
-
-    /// Finds the route of a new command, and checks that it may be queued there.
+    /// Why no command with this key can be proposed, whichever range it belongs to.
     @inline(__always)
-    func admit(_ store: StoreKind, _ key: RawSpan, mayExceedLimits: Bool) -> Admission {
-        if isFenced { return .refused(.fenced) }
-        if key.byteCount > RangeLimits.keyBytesMax { return .refused(.tooLarge) }
-        guard let route = route(store, key) else { return .refused(.noRange) }
-        guard
-            mayExceedLimits
-                || route.waitingCommands < RangeLimits.waitingCommandsMax
-                    && route.waitingBytes < RangeLimits.waitingBytesMax
-        else { return .refused(.tooManyWaiting) }
-        return .accepted(route)
+    func refusal(of key: RawSpan) -> ProposalRefusal? {
+        if isFenced { return .fenced }
+        return key.byteCount > RangeLimits.keyBytesMax ? .tooLarge : nil
     }
 
     @inline(__always)
