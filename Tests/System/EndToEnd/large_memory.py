@@ -140,7 +140,7 @@ class Fleet:
         at_once(*[functools.partial(receive, number) for number in range(DEVICES)])
 
 
-def start(cluster: harness.Cluster, count: int, condition: str | None, stack: contextlib.ExitStack) -> list[int]:
+def start(cluster: harness.Cluster, count: int, condition: str, stack: contextlib.ExitStack) -> list[int]:
     """Starts the nodes, and returns their limits. The last node is the slow or the small one."""
     limits = [LIMIT_MIB] * count
     if condition == "unequal-limits":
@@ -177,8 +177,7 @@ def catch_up(node: Node) -> None:
     wait_until(lambda: node.metrics()["apus_snapshots_installed_total"], f"node {node.name} installs a snapshot")
 
 
-def run(cluster: harness.Cluster, count: int, condition: str | None) -> tuple[Result, Fleet]:
-    """Leaves a backup with the first three rounds and the first broadcast in the cluster's directory."""
+def run(cluster: harness.Cluster, count: int, condition: str) -> Result:
     with contextlib.ExitStack() as stack:
         limits, nodes = start(cluster, count, condition, stack), cluster.nodes
         context = multiprocessing.get_context("fork")
@@ -202,7 +201,7 @@ def run(cluster: harness.Cluster, count: int, condition: str | None) -> tuple[Re
         stop.set()
         peaks = [peak_mib(node) for node in nodes]
         peaks[-1] = max(peaks[-1], first_peak)
-        return Result(list(zip(peaks, limits, strict=True)), *results.get(timeout=PATIENCE_SECONDS)), fleet
+        return Result(list(zip(peaks, limits, strict=True)), *results.get(timeout=PATIENCE_SECONDS))
 
 
 def main() -> int:
@@ -218,7 +217,7 @@ def main() -> int:
             began = time.monotonic()
             with harness.Cluster() as cluster:
                 try:
-                    result = run(cluster, count, condition)[0]
+                    result = run(cluster, count, condition)
                     is_good = result.load <= 1.1 and not result.errors
                     text = (f"{' '.join(f'{peak}/{limit}' for peak, limit in result.peaks)} MiB, "
                             f"quiet tenant p99 {result.p99_ms:.0f} ms {' '.join(result.errors)}")

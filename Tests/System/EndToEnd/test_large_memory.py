@@ -1,24 +1,37 @@
-"""One run of `make large-memory` in good conditions, and a restore of its backup."""
+"""Messages of the largest default size keep every node of a cluster within its memory limit.
 
+`make large-memory` does the same all at once, and in poor conditions.
+"""
+
+import signal
 import unittest
 
 import harness
-import large_memory
-from large_memory import LIMIT_MIB
+from large_memory import LIMIT_MIB, Fleet, back_up
 from rollout import peak_mib
+
+OPTIONS = harness.UNTIMED | {"limits.memory": f"{LIMIT_MIB}MiB", "loops": 2}
 
 
 class LargeMemoryTests(unittest.TestCase):
-    def test_a_cluster_and_the_node_restored_from_its_backup_stay_within_their_limits(self) -> None:
+    def test_uploads_on_all_nodes_a_snapshot_a_backup_downloads_and_a_restore(self) -> None:
         cluster = self.enterContext(harness.Cluster())
-        result, fleet = large_memory.run(cluster, 3, condition=None)
-        self.assertLess(result.load, 1, result)
-        self.assertEqual(result.errors, [])
-        for node in cluster.nodes:
+        nodes = list(cluster.start(3, OPTIONS))
+        fleet = Fleet(nodes)
+        fleet.upload(nodes)
+        fleet.upload(nodes, broadcasts=False)
+        back_up(cluster)
+        peaks = [peak_mib(nodes[2])]
+        # The node replays its log, and a new one gets snapshots.
+        nodes[2].restart(signal.SIGKILL)
+        nodes.append(cluster.join())
+        fleet.download(nodes, rounds=2, broadcasts=1)
+        peaks += [peak_mib(node) for node in nodes]
+        for node in nodes:
             node.kill()
-        restored = cluster.add_node(harness.UNTIMED | {"limits.memory": f"{LIMIT_MIB}MiB", "loops": 2})
+        restored = cluster.add_node(OPTIONS)
         done = harness.apus("restore", cluster.directory / "backup", "--data", restored.data)
         self.assertEqual(done.returncode, 0, done.stderr)
         restored.start()
-        fleet.download([restored], rounds=3, broadcasts=1)
-        self.assertLess(peak_mib(restored), LIMIT_MIB)
+        fleet.download([restored], rounds=2, broadcasts=1)
+        self.assertLess(max(*peaks, peak_mib(restored)), LIMIT_MIB)
