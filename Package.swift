@@ -6,6 +6,7 @@ import PackageDescription
 // change what a dependent package gets:
 // - APUS_CORE=1 omits the control plane and the command lines. Only `make core` and `make sanitize`
 //   set it.
+// - APUS_SANITIZED=1 links `apus` without jemalloc, because a sanitizer has its own allocator.
 // - APUS_STRICT=1 turns warnings into errors, for continuous integration.
 // - APUS_TESTS="KVTests …" builds only the named test targets and their dependencies. It also omits
 //   the fuzz slices, which depend on everything, unless it names `fuzz`.
@@ -18,6 +19,7 @@ let isRootPackage =
     && Context.environment["PWD"].map(resolved) == resolved(Context.packageDirectory)
 let switches = isRootPackage ? Context.environment : [:]
 let coreOnly = switches["APUS_CORE"] == "1"
+let isSanitized = switches["APUS_SANITIZED"] == "1"
 let strict = switches["APUS_STRICT"] == "1"
 let chosenTests = switches["APUS_TESTS"].map { $0.split(separator: " ").map(String.init) }
 let hasFuzzSlices = chosenTests?.contains("fuzz") ?? true
@@ -350,7 +352,7 @@ if !coreOnly {
                 "ConfigurationFiles",
                 "Admin", "AdminEndpoints", "Connectors", "Migration", "CommandLines", "Ctl",
             ], path: "Sources/apus", swiftSettings: swiftSettings,
-            linkerSettings: [.linkedLibrary("jemalloc")]),
+            linkerSettings: isSanitized ? [] : [.linkedLibrary("jemalloc")]),
         tests("apusTests", ["Base", "Policy", "NodeSetup", "ConfigurationFiles", "TestKit"]),
         .target(
             name: "PerfLoad",

@@ -109,6 +109,7 @@ RELEASE = [
     Check("examples ARGS='--page Docs/Start/TUTORIAL.md'", limit=15, part="tutorial"),
     Check("endurance", limit=90),
     Check("sanitize", limit=360),
+    Check("sanitize-cluster", limit=90),
 ]
 
 

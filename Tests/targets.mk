@@ -204,6 +204,15 @@ sanitize: deps ## run the core tests under AddressSanitizer and ThreadSanitizer 
 		$(if $(FILTER),--filter $(FILTER))
 	APUS_CORE=1 $(SWIFT) test --sanitize=thread --build-path .build-thread $(if $(FILTER),--filter $(FILTER))
 
+.PHONY: sanitize-cluster
+sanitize-cluster: deps ## move large messages through a cluster under each sanitizer [SANITIZERS="address thread"]
+	for sanitizer in $(or $(SANITIZERS),address thread); do \
+		APUS_SANITIZED=1 $(ALLOCATOR) $(SWIFT) build $(WHOLE_MODULE_DEBUG) -debug-info-format $(DEBUG_INFO) \
+			--sanitize=$$sanitizer --scratch-path .build-cluster-$$sanitizer --product apus && \
+		APUS_BINARY=.build-cluster-$$sanitizer/release/apus python3 -B -m unittest discover --verbose \
+			--start-directory Tests/System/EndToEnd --pattern sanitized_cluster.py || exit 1; \
+	done
+
 mutants: deps ## check that a test catches each mutation in Tests/Mutants/mutants
 	Tests/Mutants/run.sh $(ARGS)
 

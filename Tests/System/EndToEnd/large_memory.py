@@ -94,7 +94,8 @@ def at_once(*jobs: Callable[[], object]) -> None:
 class Fleet:
     """Devices with persistent sessions. Each has a topic of its own, and all share two more."""
 
-    def __init__(self, nodes: list[Node]) -> None:
+    def __init__(self, nodes: list[Node], image: bytes = IMAGE) -> None:
+        self.image = image
         self.rounds = self.broadcasts = 0
         for number in range(DEVICES):
             with self.device(nodes, number) as device:
@@ -105,7 +106,7 @@ class Fleet:
 
     def send(self, node: Node, topic: str, turn: int) -> None:
         with node.connect(timeout=PATIENCE_SECONDS) as sender:
-            code = sender.publish(topic, bytes([turn]) + IMAGE, retain=topic == "all")
+            code = sender.publish(topic, bytes([turn]) + self.image, retain=topic == "all")
             assert code == 0, f"node {node.name} responds to '{topic}' with {code:#x}"
 
     def is_served(self, node: Node) -> bool:
@@ -133,7 +134,7 @@ class Fleet:
                     except OSError as error:
                         raise AssertionError(f"device {number} got only {turns}") from error
                     if message.topic in turns:
-                        assert message.payload[1:] == IMAGE, f"device {number} got a damaged image"
+                        assert message.payload[1:] == self.image, f"device {number} got a damaged image"
                         turns[message.topic].append(message.payload[0])
             assert list(turns.values()) == [list(range(rounds)), list(range(broadcasts))], turns
 
