@@ -9,7 +9,8 @@ import KV
 /// ```
 /// Only frames that deliver messages, or that refer to deliveries, wait behind a record. They wait
 /// for transfers and never for a client. If a record is lost with its sender, so are that process's
-/// later messages: a receiver must not see a gap.
+/// later messages: a receiver must not see a gap. A live sender withdraws only records that were
+/// meant for an earlier process of this node, so its later messages count.
 ///
 /// Owned by one worker. QoS 0 is bounded by `heldBytesMax`, and all other frames by the credit and
 /// the windows of their senders.
@@ -103,20 +104,22 @@ final class AttachedFrames {
         return true
     }
 
-    /// Removes and returns a frame whose turn it is. `isLost` says that it follows a gap.
+    /// Removes and returns a frame whose turn it is. `isLost` says that it lacks its record, or
+    /// follows a gap.
     func next() -> (frame: Frame, sender: WorkerAddress, isLost: Bool)? {
         for line in lines {
             guard let first = line.frames.first else { continue }
+            var isLost = line.hasGap
             if let incoming = first.incoming, incoming.record == nil {
                 guard incoming.hasEnded || line.hasGap else { continue }
-                line.hasGap = true
+                isLost = true
                 cancel(incoming)
             }
             line.frames.removeFirst()
             // A slice keeps its removed elements, and with them their records.
             if first.incoming != nil { line.frames = ArraySlice(Array(line.frames)) }
             heldBytes -= first.body.count
-            return (first, line.sender.address, line.hasGap)
+            return (first, line.sender.address, isLost)
         }
         lines.removeAll { $0.frames.isEmpty && $0.announced == nil && !$0.hasGap }
         return nil
