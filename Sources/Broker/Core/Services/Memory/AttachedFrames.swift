@@ -9,8 +9,8 @@ import KV
 /// ```
 /// Only frames that deliver messages, or that refer to deliveries, wait behind a record. They wait
 /// for transfers and never for a client. If a record is lost with its sender, so are that process's
-/// later messages: a receiver must not see a gap. A live sender withdraws only records that were
-/// meant for an earlier process of this node, so its later messages count.
+/// later messages: a receiver must not see a gap. A live sender reports a record as gone only
+/// if it was meant for an earlier process of this node, so its later messages count.
 ///
 /// Owned by one worker. QoS 0 is bounded by `heldBytesMax`, and all other frames by the credit and
 /// the windows of their senders.

@@ -61,6 +61,8 @@ extension WorkerServices {
         let number = wanted.name.number
         let record = sendBuffer.offers.record(era: wanted.name.era, number: number, for: receiver)
         if let record, wanted.offset >= record.count { return sendBuffer.offers.remove(number) }
+        // A fenced process may still run. It would skip the record, and deliver later messages.
+        if record == nil, cluster.isLost(receiver.node) { return }
         let isLocal = receiver.node == address.node
         wanted.respond(with: record, to: receiver, isLocal: isLocal, sendBuffer)
         reviewOffers()
