@@ -10,8 +10,9 @@ import Base
 /// ```
 /// A `LargeWanted` at the end of the commands tells the proposer that its lane may continue.
 extension RangeHost {
-    /// Another loop can fill a pool, or the limit can fall, while this one holds entries.
-    private static var heldRecordsReviewInterval: Duration { .seconds(1) }
+    /// Another loop can fill a pool, or the limit can fall, while this one holds entries. The
+    /// node replicates no large entry until this loop has noticed that.
+    private static var heldRecordsReviewInterval: Duration { .milliseconds(100) }
 
     func receiveOffer(_ body: RawSpan, from sender: WorkerAddress) throws(ByteShortage) {
         var reader = ByteReader(body)
