@@ -22,6 +22,8 @@ extension ConnectionHandler {
                 evict(session, message.reason)
             }
         }
+        // The inbox refuses every command of a terminated session, which would look like an outage.
+        if message.reason == .terminated { return carryOut(message, from: leader) }
         evictions.append(message, from: leader, now: services.now)
     }
 
