@@ -194,7 +194,8 @@ def run(cluster: harness.Cluster, count: int, condition: str) -> Result:
         nodes[-1].kill()
         # A range has no quorum while one of its remaining replicas is behind.
         wait_until(lambda: fleet.is_served(nodes[0]), "the other nodes serve all devices", PATIENCE_SECONDS)
-        for _ in range(2):
+        # Each node of a larger cluster logs a smaller share of the uploads.
+        for _ in range(count - 1):
             fleet.upload(nodes[:-1], broadcasts=False)
         at_once(lambda: catch_up(nodes[-1]), lambda: back_up(cluster))
         rounds, broadcasts = fleet.rounds + 1, fleet.broadcasts + 1
